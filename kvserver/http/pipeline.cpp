@@ -11,9 +11,9 @@ namespace {
 
 namespace asio = boost::asio;
 
-// A streamed reply buffers one chunk of this size until the client reads it. Streams need no memory
-// reservation: the chunks of 1,024 stalled watchers total only half of the memory limit for unread
-// replies.
+// A streamed reply buffers one chunk of this size until the client reads it. The chunk is small
+// enough to need no memory reservation: at the default limit of 1,024 watchers, the chunks total 32
+// MiB, half of the memory allowed for unread replies.
 constexpr std::size_t stream_part_bytes = std::size_t{32} << 10;
 constexpr std::size_t usual_head_bytes = 512;
 // The number of replies passed to the socket at a time. The client can then read one group while

@@ -44,7 +44,7 @@ class Pipeline final : public Client, public std::enable_shared_from_this<Pipeli
   void resume();
   /// Makes an idle stream send a heartbeat.
   void beat();
-  /// Called when the client has stopped sending. Ends a request that is waiting for a change.
+  /// Called when the client has stopped sending. Ends the pending long poll, if any.
   void leave();
   /// Stops the pipeline: it starts no more requests and delivers no more replies.
   void close();
@@ -82,8 +82,8 @@ class Pipeline final : public Client, public std::enable_shared_from_this<Pipeli
   boost::asio::any_completion_handler<void()> sleeper_;
   bool is_closed_ = false;
 
-  // The number of requests in the current batch, and how many of them have been started and had
-  // their replies delivered. Invariant: delivered_ <= begun_ <= size_.
+  // The current batch has `size_` requests. Of these, `begun_` have started, and `delivered_` have
+  // had their replies delivered. Invariant: delivered_ <= begun_ <= size_.
   std::size_t size_ = 0;
   std::size_t begun_ = 0;
   std::size_t delivered_ = 0;
@@ -101,7 +101,7 @@ class Pipeline final : public Client, public std::enable_shared_from_this<Pipeli
   bool may_have_part_ = false;
   bool is_part_scheduled_ = false;
 
-  std::function<void()> leave_;  // Ends a request that waits for a change.
+  std::function<void()> leave_;  // Ends the pending long poll when the client disconnects.
   bool has_left_ = false;
   bool is_abandoned_ = false;  // The current request was notified of the client's disconnect.
 };

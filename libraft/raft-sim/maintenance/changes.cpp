@@ -95,9 +95,9 @@ class MemberChanger {
 
   Writes writes_taken() {
     if (!takes(Writes::that_free_space, 2 * stage_.patience())) return Writes::none;
-    // Return Writes::all only if a quorum both responds and has free space. A successful write does
-    // not prove this, because the leader assumes that an unresponsive voter has space. Once that
-    // voter is removed, the leader may correctly refuse writes that add data.
+    // Writes::all requires a successful write, and also a quorum of responsive voters with free
+    // disk space. The write alone may succeed only because the leader assumes that an unresponsive
+    // voter has space. Once that voter is removed, the leader may rightly refuse to add data.
     const auto offers_room = [&](NodeId id) {
       return faults_.has_room(id) && !faults_.is_silent(id);
     };
@@ -114,8 +114,9 @@ class MemberChanger {
 
   // --- changes ---
 
-  /// Makes a random membership change, and returns whether the group still accepts the same kinds
-  /// of write (V37). `before` says which kinds it accepted before the change.
+  /// Makes a random membership change, and checks that it does not stop client writes (V37).
+  /// `before` says which writes the group accepted before the change, for example only those that
+  /// free disk space. Returns whether the group still accepts them.
   bool changes(Writes before) {
     bool is_excused = !faults_.are_noticeable();
     const std::string from = to_string(stage_.members());
@@ -236,7 +237,8 @@ class MemberChanger {
     }
   }
 
-  /// V38: a node can join. The leader then decides by itself whether to promote it.
+  /// Starts a new node and checks that it can join the group (V38). Promoting the node to a voter
+  /// is left to the leader.
   void lets_join(bool is_excused) {
     Founding founding;
     for (const Member& member : stage_.members().members) {

@@ -1,5 +1,5 @@
-// Tests a cluster whose snapshots take seconds to transfer. The backoff between snapshot attempts
-// then grows long, and a new member is still restoring when the operator takes the next step.
+// Tests a cluster whose snapshots take seconds to transfer. This covers two cases: a long backoff
+// between snapshot attempts, and removing the old voters while a new one is still restoring.
 #include <algorithm>
 #include <chrono>
 #include <string>
@@ -66,9 +66,9 @@ class LargeCluster {
     stage_.settles();
   }
 
-  /// Injects faults into the largest possible minority of voters, excluding `lagging`. Usually
-  /// excludes the leader too, because a new leader would reset the backoff between snapshot
-  /// attempts.
+  /// Injects faults into the largest possible minority of voters, so that the quorum needs
+  /// `lagging`, which is spared. Usually spares the leader too: the scenario tests a long backoff
+  /// between snapshot attempts, and a new leader would reset that backoff.
   void leave_bare_majority(LastingFaults& faults, NodeId lagging) {
     std::vector<NodeId> victims = shuffled(random_, stage_.members().voters());
     const std::size_t minority = (victims.size() - 1) / 2;

@@ -80,17 +80,19 @@ struct RestJudge {
       ++snapshots;
       largest_bytes = std::max(largest_bytes, node.disk->files().look_at(name)->size());
     }
-    // Expect one snapshot file, or none with a durable state machine. Extra files may remain until
-    // the node's next snapshot, so allow one for each snapshot that a peer offered to the node.
-    // Allow any number after a disk error, or if a non-durable replica has offered a snapshot: it
-    // may have written a new one while sending the old one.
+    // Expect at most one snapshot file, or none with a durable state machine. Some extra files may
+    // remain until the node's next snapshot:
+    // - One for each snapshot that a peer offered to this node.
+    // - Any number after a disk error.
+    // - Any number if this node offered a snapshot of a non-durable state machine. The node may
+    //   have written new snapshots while it was sending the old one.
     const bool is_durable = world.profile().is_durable;
     const bool may_keep =
         node.process->disk_error() || (!is_durable && node.process->group(group)->has_offered());
     if (!may_keep && snapshots > (is_durable ? 0 : 1) + node.process->group(group)->offers())
       return "snapshots that it does not need";
-    // Skip the log size check while a replica's state, installed from a peer's snapshot, awaits
-    // confirmation by a state comparison. The log is not compacted until then.
+    // Skip the log size check while compaction is on hold. After a replica installs a peer's
+    // snapshot, compaction waits until a comparison of the replicas' states confirms the copy.
     if (status.comparison && !status.comparison->copies.empty()) return nullptr;
     const Retention& retention = options.retention;
     const std::uint64_t entries = status.last_index.next().value - status.first_index.value;

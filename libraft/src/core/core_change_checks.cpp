@@ -43,8 +43,8 @@ std::string list_troubles(const std::vector<NodeId>& ids, TroubleOf trouble_of) 
 std::optional<Error> Core::objection_to_change(const Membership& next) const {
   std::optional<Error> objection = next.is_joint() ? why_no_majority(next) : std::nullopt;
   if (!objection) objection = why_writes_would_stop(next, Space::needed);
-  // Check again ignoring disk space. A group that is low on space still accepts deletes and
-  // membership changes, and must remain able to commit them.
+  // The check above allows any change if the group is already short of disk space. Such a group
+  // must still be able to commit deletes and membership changes, so check again ignoring space.
   if (!objection) objection = why_writes_would_stop(next, Space::not_needed);
   return objection ? objection : why_no_sound_state(next);
 }
@@ -117,9 +117,10 @@ std::optional<Error> Core::why_no_majority(const Membership& next) const {
 /// Refuses a membership change that would cost the group its majority of voters that can append
 /// entries. If that majority is already lost, the change is allowed, because it may restore one.
 std::optional<Error> Core::why_writes_would_stop(const Membership& next, Space space) const {
-  // The first pass counts only voters with a usable state machine. If those are already a minority,
-  // that pass refuses nothing. But the group may still commit, because the other voters append to
-  // their logs too. The second pass therefore counts them as well.
+  // The change must preserve two majorities, each checked in one pass:
+  // 1. Voters that can append entries and also have a usable state machine.
+  // 2. Voters that can append entries, whatever the condition of their state machine.
+  // A group that has already lost the first majority can still commit with the second.
   for (const bool needs_state : {true, false}) {
     const auto trouble_of = [&](NodeId id) {
       const char* trouble = why_absent(id);

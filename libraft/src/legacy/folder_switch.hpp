@@ -8,7 +8,8 @@
 namespace raft::legacy {
 
 /// Creates the work folder in which the new files for `folder` are built. Call it for the log
-/// folder first, because settle_switch() detects an uncommitted switch by the log's work folder.
+/// folder first: after a crash, settle_switch() removes uncommitted work folders only if the log
+/// folder has one.
 Result<std::string> make_work_folder(const std::string& folder);
 
 /// Commits the switch to the new files with a single rename. The new files must already be durable.

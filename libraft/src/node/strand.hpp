@@ -49,16 +49,14 @@ class Strand {
   boost::asio::any_io_executor work() const;
   /// Returns the strand on which to fail calls that arrive after the node has stopped.
   ///
-  /// The result is this strand if the node runs directly on an io_context, or if the caller is
-  /// already on this strand. For all other calls:
-  ///
-  /// 1. If the node runs on a thread pool, the result is a strand on a helper thread, because a
-  /// joined pool cannot be run again. That thread lives as long as the execution context.
-  ///
-  /// 2. If the call's handler has its own executor, the helper thread is used too, so that the
-  /// handler does not wait for the node's executor.
-  ///
-  /// 3. If neither applies, the result is this strand.
+  /// The first matching case decides:
+  /// - The node runs directly on an io_context, or the caller is on this strand: returns this
+  ///   strand.
+  /// - The node runs on a thread pool: returns a strand on a helper thread, because the pool may
+  ///   have been joined. The helper thread lives as long as the execution context.
+  /// - The call's handler has its own executor: uses the helper thread too, so that the handler
+  ///   does not wait for the node's executor.
+  /// - Otherwise: returns this strand.
   Strand for_late_calls(bool has_own_executor) const;
 
  private:

@@ -64,8 +64,8 @@ void Coroutine::resume() {
   state_->enter(State::Phase::running);
   if (is_first) {
     state_->thread = std::thread([this, state = state_] {
-      // Keep resume() waiting until the function's thread_local objects are destroyed. `ending` is
-      // constructed first, so its destructor runs last and then releases resume().
+      // Keep resume() waiting until this thread's thread_local objects are destroyed. `ending` is
+      // the first of them to be constructed, so its destructor, which wakes resume(), runs last.
       struct Ending {
         std::shared_ptr<State> state;
         ~Ending() { state->enter(State::Phase::returned); }

@@ -48,9 +48,9 @@ struct Item {
   std::uint64_t size = 0;
 };
 
-/// Follows symbolic links until the path ends in a plain name, which rename() can replace. The
-/// target need not exist. The file system resolves "..", because "link/.." means the parent of the
-/// link's target, not the folder that holds the link.
+/// Returns the path that rename() must use to replace the target of `given`. Its last component is
+/// not a symbolic link, "." or "..". The target need not exist. ".." is never simplified as text,
+/// because "link/.." is the parent of the link's target, not the folder that holds the link.
 Result<fs::path> resolve(const std::string& given) {
   constexpr int links_max = 40;  // As in Linux.
   fs::path path = given;

@@ -1,9 +1,9 @@
-// Moves a damaged map out of the way, normally by renaming its folder. A mount point cannot be
-// renamed, and renaming a symlink would put the next map on another disk. In those two cases the
-// files move into a subfolder:
+// Quarantines a damaged disk map (a RocksDB database), normally by renaming its folder. A mount
+// point cannot be renamed, and renaming a symlink would put the replacement map on another disk. In
+// those two cases the files move into a subfolder:
 //
 // 1. FOLDER/damaged.tmp is created and synced. From then on the map counts as empty.
-// 2. The files are moved into it, CURRENT first, so that no release opens a partial map.
+// 2. The files are moved into it. CURRENT goes first, so that RocksDB cannot open a partial map.
 // 3. FOLDER/damaged.tmp is renamed to FOLDER/damaged.
 #include "storage/map_folder.hpp"
 
@@ -43,8 +43,8 @@ Result<void> set_aside_result(const std::error_code& error, const std::string& f
   return {};
 }
 
-// Removes the previously quarantined map at `kept`, so that `folder` can replace it. Does nothing
-// if `folder` has no table files, since it then holds no data worth keeping.
+// Removes the damaged database that was set aside at `kept` earlier, to make room for the one in
+// `folder`. Does nothing if `folder` has no table files, and thus no data worth keeping.
 Result<void> remove_if_superseded(const std::string& kept, const std::string& folder) {
   std::error_code error;
   if (has_tables(folder)) fs::remove_all(kept, error);
@@ -103,7 +103,8 @@ Result<void> quarantine_beside(const std::string& folder) {
   const std::string kept = folder + ".damaged";
   Result<void> done = remove_if_superseded(kept, folder);
   if (done) done = keep_unless_taken(folder, kept);
-  return done ? make_private_folder(folder) : done;  // Also makes the rename to `kept` durable.
+  // make_private_folder() syncs the parent folder, which also makes the rename to `kept` durable.
+  return done ? make_private_folder(folder) : done;
 }
 
 }  // namespace
@@ -125,9 +126,9 @@ Result<void> finish_quarantine(const std::string& folder) {
   if (!is_quarantine_unfinished(folder)) return {};
   const Result<std::unique_ptr<PosixFiles>> files = PosixFiles::open(folder);
   if (!files) return files.error();
-  // Do not move the files of a new map, which an older release may have created in `folder` after
-  // the quarantine was interrupted. A quarantine moves CURRENT first, so a new map exists if
-  // CURRENT is both in the quarantine subfolder and in `folder`.
+  // Move the damaged database's remaining files aside, unless `folder` now holds a new database. An
+  // older release may have created one after the move was interrupted. RocksDB's CURRENT file is
+  // moved first, so a second CURRENT in `folder` must belong to a new database.
   std::error_code ignored;
   const bool is_newer = fs::exists(folder + moving_within + "/CURRENT", ignored) &&
                         fs::exists(folder + "/CURRENT", ignored);

@@ -236,10 +236,11 @@ bool Bootstrap::follows(const Hello& caller) const {
          may_belong_to(caller.cluster);
 }
 
-/// Verifies a peer's claim that this node belongs to the peer's cluster. The claim comes in a
-/// handshake, which any client can send, so this node connects back to the peer (`claimant_`) and
-/// asks. The answer can make this node fail. So the check runs only while no other member depends
-/// on this node: during a bootstrap, or while this node is its group's only member.
+/// Verifies a peer's claim that this node belongs to the peer's cluster. Any client can make that
+/// claim in a handshake, so this node connects back to the peer (`claimant_`) and asks.
+///
+/// If the reply reveals a conflict, this node fails. To keep that failure from harming other
+/// members, the check runs only during a bootstrap, or while this node is its group's only member.
 void Bootstrap::check_claim(const core::Core* core) {
   if (no_founding_before_ == never) no_founding_before_ = start_.now() + start_.home.quiet;
   if (!claimant_ || is_asking_claimant_) return;
@@ -254,8 +255,8 @@ void Bootstrap::check_claim(const core::Core* core) {
                is_asking_claimant_ = false;
                claimant_.reset();
                if (introduction && introduction->reply) return answered_claim(*introduction);
-               // The peer has not answered. If it really is a cluster member, it will connect
-               // again, so postpone the bootstrap.
+               // The peer has not answered. Postpone the bootstrap to give the peer time to connect
+               // again, as a real member of an existing cluster would.
                if (gathering_) no_founding_before_ = start_.now() + start_.home.quiet;
              });
 }
@@ -275,9 +276,10 @@ void Bootstrap::answered_claim(const Introduction& introduction) {
     return start_.fail({error, reply.detail});
   }
   if (!gathering_) return;
-  // The founder (the node that would write the first log entry) fails if the peer has a log of the
-  // group. Such a peer would have rejected a non-member above, so the founder is already a member
-  // and must not create a second cluster. Any other node may adopt the peer's cluster id.
+  // The next step depends on whether this node is the founder, which writes the first log entry:
+  // - A non-founder may adopt the peer's cluster id.
+  // - The founder fails if the peer has a log of the group. The group then exists already, with
+  //   this node as a member (a non-member gets `conflict`), and must not be created again.
   if (!is_founder()) {
     if (reply.error == 0 && may_belong_to(theirs)) events_.claimed(theirs);
   } else if (has_log_of(introduction.peer, options_.group)) {
@@ -310,8 +312,8 @@ Result<void> Bootstrap::answer(const FoundingRequest& request, NodeId from, cons
   const std::string other = "node " + to_string(from);
   const bool is_from_founder = request.members.size() > 1 && request.members.front().id == from;
   if (replica != nullptr && !replica->core().membership().membership->members.empty()) {
-    // Look in the committed membership first: the group may still need a member whose removal is
-    // not committed yet.
+    // Look up the requester in the committed membership, then in the latest one. A node whose
+    // removal is not committed yet still counts as a member, because the group may need it.
     const core::Core& core = replica->core();
     const Membership& committed = *core.log().membership_at(core.commit()).membership;
     const Member* named = committed.names(from, request.instance)
@@ -324,8 +326,8 @@ Result<void> Bootstrap::answer(const FoundingRequest& request, NodeId from, cons
     }
     if (named->instance != request.instance) return Error{Errc::id_taken, id_is_taken(*named)};
     if (!is_from_founder) return {};
-    // The requester is a member that has erased its replica. Bootstrapping again would give the
-    // group a second, conflicting log.
+    // The requester is already a member, yet wants to create the group, so it must have erased its
+    // replica. Refuse, because another bootstrap would give the group a second, conflicting log.
     return Error{Errc::not_leader,
                  own + " still has the group: erase it there too, or let " + other + " join it"};
   }
@@ -333,7 +335,8 @@ Result<void> Bootstrap::answer(const FoundingRequest& request, NodeId from, cons
   // requester may be configured correctly. For example, this node may have created the requester's
   // cluster, and be joining it now only because it has lost its disk.
   if (is_joining) return Error{Errc::not_leader, own + " joins a cluster and founds none"};
-  // A node that is only waiting to be added accepts any list of initial members.
+  // If this node is bootstrapping too (`gathering_`), both nodes must list the same initial
+  // members. Otherwise this node is only waiting to be added, and accepts any list.
   if (!gathering_ || is_same_list(gathering_->members(), request.members)) {
     const std::optional<Error>& failure = start_.failure();
     if (failure) return Error{Errc::not_leader, own + " has failed: " + failure->detail};

@@ -22,7 +22,8 @@ ClusterVersion newest_version(const GroupOptions& options);
 /// Returns newest_version(), limited by GroupOptions::hold_version.
 ClusterVersion accepted_version(const GroupOptions& options);
 /// Returns the minimum of the library versions, and the minimum of the state machine versions.
-/// Library version 1 lacks Feature::versions, so it is always paired with state machine version 1.
+/// If the resulting library version is 1, the state machine version is 1 too, because that library
+/// version does not support versioning (Feature::versions).
 ClusterVersion older_of(ClusterVersion a, ClusterVersion b);
 /// Returns the maximum of the library versions, and the maximum of the state machine versions.
 ClusterVersion newer_of(ClusterVersion a, ClusterVersion b);

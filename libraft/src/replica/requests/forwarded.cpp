@@ -45,7 +45,8 @@ void Forwarded::received(NodeId from, ProposeRequest request) {
     reply.id = id;
     reply.error = error_in(result);
     if (result && result->reply.size() > content_bytes_max) {
-      // The command is applied, but its reply does not fit into a message. A retry would not help.
+      // The command was applied, but its reply does not fit into a message. Report unknown_outcome
+      // rather than an error that invites a retry, which would not help.
       reply.error = static_cast<std::uint8_t>(Errc::unknown_outcome);
     } else if (result) {
       reply.entry = result->id;
@@ -53,9 +54,11 @@ void Forwarded::received(NodeId from, ProposeRequest request) {
     }
     context_.send(from, std::move(reply));
   };
-  // Check for overload before checking the order of commands. A chain is a sequence of commands
-  // that must stay in order: once one is refused, the later ones fail with `dropped`. That error
-  // would make the follower resend them to this overloaded leader.
+  // Refuse the command if this leader is overloaded. This must precede the `broken_chains_` check
+  // below, whose error, `dropped`, makes the follower resend the command and so adds load.
+  //
+  // A chain is a sequence of commands that must stay in order. Refusing one command breaks its
+  // chain, so that the later ones are refused too.
   const Instant now = sleep_.now();
   if (context_.leads() && !has_expired(request.expiry, core_.term(), now)) {
     if (std::optional<Error> busy = requests_.overload(deadline_in(request.expiry, now))) {

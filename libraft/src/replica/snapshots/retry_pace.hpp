@@ -61,18 +61,18 @@ class RetryPace {
     std::uint64_t most_free_bytes = 0;
   };
 
-  /// Returns the backoff before the next snapshot. The backoff is long if the peer's disk was full:
-  /// a retry then helps only if the state has shrunk. admit() skips the backoff once the peer
-  /// reports free space.
+  /// Returns the backoff before the next snapshot, which quadruples with each attempt. If the
+  /// peer's disk was full, the backoff is at least a minute, since another snapshot of the same
+  /// size would not fit either. admit() skips the backoff once the peer reports free space.
   Duration pause(const Attempts& attempts) const {
     const Duration least = std::chrono::minutes(attempts.was_full ? 1 : 0);
     return std::min<Duration>(std::max(least_cost_, least) * (1 << (2 * attempts.count)),
                               std::chrono::hours(1));
   }
 
-  /// Whether a snapshot for this peer must be written now, because waiting for the core's next
-  /// retry would exceed the maximum backoff (`longest`). The backoff is measured from this peer's
-  /// last snapshot, so that snapshots for other peers cannot delay this peer for ever.
+  /// Caps a peer's backoff at `longest`. A snapshot can start only when the core requests one, so
+  /// this returns true if the core's next request could come too late. The wait counts from this
+  /// peer's own last snapshot, so that snapshots for other peers cannot extend it for ever.
   bool is_last_chance(const Attempts& attempts, const core::Progress& peer, Instant now) const {
     using namespace std::chrono_literals;
     if (peer.is_full && !peer.is_needed) return false;

@@ -31,7 +31,8 @@ class Inquiries {
 
   void read_stale(NodeId node);  ///< R8: a stale read sees entries committed before a restart.
   void back_up(NodeId node);     ///< A3: the backup is intact and recent enough.
-  /// A4: the reported comparison of the replicas' states began after it was requested.
+  /// Requests a comparison of the replicas' states. Checks A4: the result must come from a
+  /// comparison that began after the request.
   void compare(NodeId node);
   /// A1: a wait for leadership succeeds only on a leader, and a proposal restricted to that
   /// leader's term is never appended in another term.
