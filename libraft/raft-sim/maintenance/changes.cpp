@@ -98,9 +98,7 @@ class MemberChanger {
     // Writes::all requires a successful write, and also a quorum of responsive voters with free
     // disk space. The write alone may succeed only because the leader assumes that an unresponsive
     // voter has space. Once that voter is removed, the leader may rightly refuse to add data.
-    const auto offers_room = [&](NodeId id) {
-      return faults_.has_room(id) && !faults_.is_silent(id);
-    };
+    const auto offers_room = [&](NodeId id) { return faults_.answers_with_room(id); };
     return writes(Writes::all) && core::has_quorum(stage_.members(), offers_room)
                ? Writes::all
                : Writes::that_free_space;
@@ -120,6 +118,8 @@ class MemberChanger {
   bool changes(Writes before) {
     bool is_excused = !faults_.are_noticeable();
     const std::string from = to_string(stage_.members());
+    const NodeId leader = stage_.leader();
+    const std::vector<NodeId> cut_off = faults_.cut_off_unseen();
     if (chance(random_, 25)) {
       lets_join(is_excused);
     } else {
@@ -132,7 +132,11 @@ class MemberChanger {
     const std::string what =
         " after a change of the members " + from + " to " + newest_members() + faults_.describe();
     stage_.require(is_excused || has_sound_member(), "V37", "no state is sound" + what);
-    stage_.require(is_excused || goes_on, "V37", "writes stop" + what);
+    // A leader that gives up its vote may leave behind voters that cannot reach each other.
+    const auto is_connected = [&](NodeId id) { return std::ranges::count(cut_off, id) == 0; };
+    const bool is_partitioned =
+        !stage_.members().is_voter(leader) && !core::has_quorum(stage_.members(), is_connected);
+    stage_.require(is_excused || is_partitioned || goes_on, "V37", "writes stop" + what);
     return goes_on;
   }
 

@@ -164,6 +164,15 @@ bool LastingFaults::is_silent(NodeId id) const {
   return found->second.kind <= Kind::full;
 }
 
+bool LastingFaults::answers_with_room(NodeId id) const {
+  const NodeId leader = stage_.leader();
+  if (!leader || !world_.works(id) || is_silent(id)) return false;
+  // A new member may be silent without any fault: for a while it ignores a newly elected leader
+  // that is not in its log yet, and stays in the old term.
+  if (world_.replica(id)->core().term() < world_.replica(leader)->core().term()) return false;
+  return has_room(id) && world_.node(id).disk->faults().free_bytes() > no_room_for_snapshots;
+}
+
 bool LastingFaults::is_connected_with_leader(NodeId id) const {
   const NodeId leader = stage_.leader();
   return leader && (id == leader || world_.node(leader).process->host().connected().contains(id));
@@ -179,6 +188,16 @@ bool LastingFaults::are_noticeable() const {
     if (damage.is_unreadable && !damage.is_healing) return false;
     return world_.now() >= struck.noticeable_at.value_or(Duration::max());
   });
+}
+
+std::vector<NodeId> LastingFaults::cut_off_unseen() const {
+  std::vector<NodeId> ids;
+  for (const auto& [id, struck] : struck_) {
+    if (struck.kind == Kind::cut_off && id != stage_.leader() && is_connected_with_leader(id)) {
+      ids.push_back(id);
+    }
+  }
+  return ids;
 }
 
 }  // namespace raft::sim::maintenance

@@ -6,6 +6,7 @@
 #include <map>
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "scenarios/stage.hpp"
 
@@ -51,8 +52,13 @@ class LastingFaults {
   /// Whether the node cannot answer an append.
   bool is_silent(NodeId id) const;
   bool has_room(NodeId id) const { return !world_.node(id).disk_weather->is_full; }
+  /// Whether the node answers the leader, and has disk space for both log entries and a snapshot.
+  bool answers_with_room(NodeId id) const;
   /// Whether the leader has had the time and the evidence to notice every fault.
   bool are_noticeable() const;
+  /// Returns the partitioned followers that still reach the leader, which therefore cannot notice
+  /// their fault. This happens if the leader's node was added after the partition began.
+  std::vector<NodeId> cut_off_unseen() const;
 
  private:
   struct Struck {

@@ -5,6 +5,7 @@
 #include <tuple>
 #include <vector>
 
+#include "core/succession.hpp"
 #include "replica/lifecycle/machine_state.hpp"
 #include "scenarios/scenarios.hpp"
 #include "sim/faults/releases.hpp"
@@ -133,6 +134,25 @@ auto work_of(const World& world) {
   return work;
 }
 
+/// Whether any leader's last health report of itself or of a peer shows a slow disk or machine.
+bool has_report_of_slowness(const Stage& stage) {
+  const auto is_slow = [&](const auto& health) {
+    return core::is_much_slower(health.sync_time + health.apply_delay, {},
+                                stage.timing.election_timeout);
+  };
+  for (const NodeId id : stage.world.up()) {
+    for (const GroupId group : stage.world.groups()) {
+      const replica::Replica* const replica = stage.world.replica(id, group);
+      if (replica == nullptr || !replica->core().is_leader()) continue;
+      if (is_slow(replica->core().health())) return true;
+      for (const auto& [peer, progress] : replica->core().leader_state()->peers) {
+        if (is_slow(progress.health)) return true;
+      }
+    }
+  }
+  return false;
+}
+
 void falls_silent(Stage& stage) {
   World& world = stage.world;
   auto before = work_of(world);
@@ -162,12 +182,18 @@ void sleeps(Stage& stage) {
     return world.effects().of(Fault::duplicate) + world.effects().of(Fault::reorder);
   };
   std::uint64_t before = 0;
+  // A sleeping leader also wakes to refresh an old report that a member is slow. Each group may do
+  // that once.
+  std::size_t refreshes_left = world.groups().size();
+  bool may_refresh = false;
   do {
     if (!stage.eventually("V23", patience, awake)) return;
     before = stragglers();
+    may_refresh = refreshes_left > 0 && has_report_of_slowness(stage);
+    if (may_refresh) --refreshes_left;
     const Duration end = world.now() + 3 * stage.timing.election_timeout;
     while (world.now() < end && awake().empty()) world.run_for(stage.timing.heartbeat);
-  } while (!awake().empty() && stragglers() > before);
+  } while (!awake().empty() && (stragglers() > before || may_refresh));
   stage.require(awake().empty(), "V23", "a group wakes by itself");
 }
 
