@@ -162,8 +162,8 @@ class Cache {
   /// Reads the membership linearizably, so it includes every change completed before the call.
   Awaitable<raft::LoggedMembership> members(Access& access);
   /// Awaits `change` and returns its result. At the deadline of `access`, cancels `change`. If
-  /// `change` then fails with `conflict`, returns that error. Any other cancellation throws a
-  /// Refusal with `unknown_outcome`.
+  /// `change` then fails with `conflict`, returns that more specific error. Otherwise a missed
+  /// deadline throws a Refusal with `unknown_outcome`.
   Backend::Task<> finish(Access& access, Backend::Task<> change);
   /// Returns the data limit that this node sets for the cluster when it leads.
   std::uint64_t own_limit() const;
@@ -184,6 +184,7 @@ class Cache {
   bool draining() const { return watchers_.is_closed(); }
 
   /// Estimates the current log time: the last entry's timestamp plus the local time since then.
+  /// Nothing replicated may depend on it. See Store::now().
   LogTime now() const { return store_.now(); }
   const CacheLimits& limits() const { return limits_; }
   Watchers& watchers() { return watchers_; }
@@ -285,8 +286,8 @@ class Cache {
   Watchers watchers_;
   std::uint64_t hits_ = 0;
   std::uint64_t misses_ = 0;
-  // The bytes of large on-disk values read on the executor since the scheduler's last time slice.
-  // Once this reaches `glanced_bytes_max`, reads move to other threads to keep the executor free.
+  // The bytes of large on-disk values read on the executor. At `glanced_bytes_max`, reads move to
+  // other threads to keep the executor free. A handler posted to the scheduler resets the count.
   std::size_t glanced_bytes_ = 0;
   ReadMarks read_marks_;
   // Evictable keys that were read but are not yet recorded in `read_marks_` for the eviction

@@ -223,7 +223,7 @@ class Converter final : public raft::legacy::Converter {
   Result<Index> store(const std::string& old_folder, const std::string& new_folder) const override {
     const Result<fs::path> database = active_database(old_folder);
     if (!database) return database.error();
-    // Treat the store as empty if its first database was never created. The old release writes the
+    // Treat the store as empty if its first database was never created. Release aa8bf2e writes the
     // database's name to the file ACTIVE first, and may have stopped right after that.
     const bool is_unused = database->filename() == "db-000001" && !has_tables(*database);
     if (is_unused && !is_there(*database / "CURRENT")) return Index{};

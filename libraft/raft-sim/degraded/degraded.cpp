@@ -276,9 +276,8 @@ void Run::check_answers(std::size_t offered_before) {
           "an outcome is unknown too early on " + load_.lost_answer());
 }
 
-/// Checks invariant V33: requests to a healthy node are answered within a time limit. The limit
-/// allows for an election, and for a number (`pieces`) of slow operations that would delay any
-/// leader.
+/// Checks V33: a caller on a healthy node has a successful request within a time limit. The limit
+/// allows for an election, and for a number (`pieces`) of slow operations that no leader can avoid.
 void Run::check_service() {
   if (drawn_.demand == Demand::flood || is_stuck()) return;
   Duration::rep pieces = drawn_.where == Where::nowhere ? 0 : 4;

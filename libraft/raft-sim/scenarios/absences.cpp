@@ -115,8 +115,9 @@ void breaks_links(Stage& stage) {
 void pauses(Stage& stage) {
   const NodeId one = stage.spare();
   // With several groups, skip this scenario unless pre-vote and check-quorum are both on. An idle
-  // leader may quiesce (stop its heartbeats) while the follower is paused. The follower then
-  // campaigns when it resumes, and both options are needed to keep that from causing an election.
+  // leader may quiesce (stop its heartbeats) while the follower is paused. On resuming, the
+  // follower wakes the leader with a pre-vote request. Only with both options on do all nodes
+  // reject that request.
   const bool is_guarded = stage.options.pre_vote && stage.options.check_quorum;
   if (!one || (stage.world.groups().size() > 1 && !is_guarded)) return;
   const Term term = stage.world.checkers().newest_term();

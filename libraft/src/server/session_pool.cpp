@@ -8,8 +8,9 @@ namespace raft {
 namespace {
 
 // The pool discards sessions that were unused for this long, because the cluster may have expired
-// them. Expiry normally takes an hour, but the cluster also keeps only the 65,536 most recently
-// used sessions. At a thousand new sessions per second, an unused one lasts about a minute.
+// them. Expiry normally takes an hour, but the cluster also ends the least recently used sessions
+// beyond 65,536 (per kind of client from cluster version 3 on). At a thousand new sessions per
+// second, an unused one may last only about a minute.
 constexpr auto unused_max = std::chrono::minutes(1);
 
 }  // namespace

@@ -37,7 +37,8 @@ class Bootstrap {
   bool is_founder() const { return gathering_ && gathering_->is_founder(); }
 
   /// Asks the peer recorded by claimed() whether this node really is a member of the peer's
-  /// cluster. Call this and advance() on each tick. `core` is null until the replica exists.
+  /// cluster. Asks only if this node is founding a cluster or is its cluster's only member. Call
+  /// this and advance() on each tick. `core` is null until the replica exists.
   void check_claim(const core::Core* core);
   void advance();
   void received(NodeId from, const FoundingRequest& request, Reply& reply, const Replica* replica,

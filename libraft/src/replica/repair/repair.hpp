@@ -68,8 +68,8 @@ class Repair {
   /// snapshot, whose restore is being retried because the disk was full at startup.
   bool restores_peers_file_ = false;
   /// For each damaged peer that asks for a snapshot: its HealRequest::confirmed_after, and this
-  /// replica's last log index when the peer first sent that value. The peer gets a snapshot only
-  /// after a digest comparison above both indexes has confirmed this replica's state.
+  /// replica's last log index when that value first arrived. If `integrity.compare` is on, a digest
+  /// comparison above both indexes must confirm this replica's state before it sends the snapshot.
   std::map<NodeId, std::pair<Index, Index>> healing_peers_;
 };
 
