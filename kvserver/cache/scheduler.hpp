@@ -18,15 +18,18 @@
 
 namespace kv {
 
-/// Time: work runs in steps on the executor that also serves Raft. A turn is a time slice of one
-/// millisecond, and everything else on the executor runs between two turns. Short work has turns of
-/// its own, so it waits for at most one step of long work.
+/// Shares CPU time and memory among expensive requests and watchers.
 ///
-/// Memory: work reserves the bytes of the values that it holds. Reservations wait in FIFO queues
-/// called lanes, one for each Use and power-of-two size. The lanes share their limits, but each is
-/// guaranteed a minimum, so that no size or Use starves another.
+/// Time: their work runs in steps on the executor that also serves Raft. The steps run in time
+/// slices (turns) of one millisecond, and the executor's other handlers run between the slices.
+/// Short requests (see queue_for()) get separate slices, so they do not queue behind long ones.
 ///
-/// Used on one executor, and owned by a shared_ptr. A request uses it through its Job.
+/// Memory: a request reserves the bytes of the values that it holds. Reservations wait in FIFO
+/// queues called lanes, one for each purpose (Use) and power-of-two size. The lanes share the
+/// memory limits, but each lane is guaranteed a minimum, so that none starves.
+///
+/// A Scheduler must be owned by a shared_ptr and used on one executor. Requests access it through
+/// the class Job.
 class Scheduler : public std::enable_shared_from_this<Scheduler> {
  public:
   using Clock = std::chrono::steady_clock;

@@ -676,7 +676,8 @@ class Cache {
   }
 
   // Deletes all keys with the prefix and returns how many were deleted. It sends batch requests,
-  // because the server's delete-by-prefix request cannot be retried.
+  // which are safe to retry. The server's delete-by-prefix request is not, because it accepts no
+  // Idempotency-Key.
   std::size_t erase_prefix(const std::string& prefix) {
     if (prefix.empty()) throw std::invalid_argument("an empty prefix matches every key");
     std::size_t count = 0;
@@ -714,7 +715,8 @@ class Cache {
   }
 
   // Writes the value only if the key was last changed at log index `index`. An `index` of 0
-  // requires that the key does not exist. Returns the log index of the write.
+  // requires that the key does not exist. Returns the log index of the write, or nothing if the
+  // condition fails.
   std::optional<Index> cas(const std::string& key, const std::string& value, Index index,
                            const std::string& query = "") {
     const Response response =

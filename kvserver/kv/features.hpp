@@ -11,14 +11,16 @@ enum class Feature : std::uint8_t {
   present_limit = 2,   ///< The default data limit is lower than in version 1.
   /// An encoded command may begin with a hash (fingerprint) of the client's request.
   fingerprints = 2,
-  /// When a session caches the reply to a get or touch for retries, it omits the key's value.
+  /// The replies that a session caches for retries omit the value returned by a `get` or `touch`.
   short_replies = 2,
   founding_index = 2,    ///< The store records the log index at which the cluster was founded.
   weighed_eviction = 3,  ///< The eviction queues are measured in bytes instead of keys.
-  /// If the bounded search for little-used keys frees too few bytes, a write evicts other keys too.
+  /// Eviction examines only a limited number of keys to find rarely used ones. With this feature,
+  /// if that frees too few bytes for a write, other keys are evicted too.
   certain_room = 3,
-  /// Changes the session name derived from some Idempotency-Key headers. Headers of the form
-  /// CLIENT:SEQUENCE are not affected.
+  /// The session name for an Idempotency-Key depends only on those key prefixes of the access token
+  /// that the write uses, instead of on all of them. An Idempotency-Key of the form CLIENT:SEQUENCE
+  /// is not affected.
   renamed_sessions = 3,
   ordered_writes = 3,  ///< Pipelined writes are applied in the order of their proposal.
   /// The state machine enforces the data size limit: a full store refuses commands that add data.

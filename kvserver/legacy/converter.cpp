@@ -1,21 +1,26 @@
-// The formats of release aa8bf2e:
-//   command   := 1:u8 kind:u8 condition key_length:u16 key ( value:bytes if kind is 1, put )
-//   condition := 0 | 1 since:u64 | 2
+// Converts the commands, replies, snapshots and store of release aa8bf2e to cluster version 1.
+// Both sets of formats are frozen, so this file does not use the encoders in kv/, which may change.
+// Below, `1:u8` is a byte with the value 1, and `K -> V` is a database record's key and value.
+//
+// Input, the formats of release aa8bf2e:
+//   command   := 1:u8 kind:u8 condition key_length:u16 key ( value:bytes, only for a put )
+//   kind      := 1 (put) | 2 (delete)
+//   condition := 0 (none) | 1 index:u64 (key unchanged since that log index) | 2 (key exists)
 //   reply     := 1:u8 outcome:u8 change_index:u64
-//   snapshot  := "kvstore" 1:u8 applied:u64 item* 0:u16 items:u64
+//   snapshot  := "kvstore" 1:u8 applied:u64 item* 0:u16 item_count:u64
 //   item      := key_length:u16 value_length:u32 indexes key value
 //   indexes   := create_index:u64 change_index:u64 version:u64
-//   kv/ACTIVE := "db-" digits "\n"       names the folder of a RocksDB database of these records:
-//   record    := "d" key -> 1:u8 indexes value | "m" key -> libraft's
-//              | "s" -> 1:u8 applied:u64 keys:u64 bytes:u64
+// The store is a RocksDB database. The file kv/ACTIVE names its folder, as in "db-000001\n".
+//   record    := "d" key -> 1:u8 indexes value                 (a client's key)
+//              | "m" key -> value                              (libraft's metadata)
+//              | "s" -> 1:u8 applied:u64 keys:u64 bytes:u64    (the state record)
 //
-// Cluster version 1:
+// Output, the formats of cluster version 1:
 //   command   := 1:u8 kind:u8 condition ttl:u64 key_length:u16 value_length:u32 key value
 //   reply     := outcome:u8 change_index:u64
 //   snapshot  := "raftmap" 1:u8 ( key_length:u16 value_length:u32 key value )* 0:u16 records:u64
-//   record    := "d" key -> indexes expires:u64 value | "s" -> 1:u8 number:u64{10}
-//
-// Both are frozen, so this file spells them out and uses none of the encoders in kv/.
+//   record    := "d" key -> indexes expires:u64 value          (a client's key)
+//              | "s" -> 1:u8 number:u64{10}                    (see Records::state())
 #include "kvserver/legacy/converter.hpp"
 
 #include <algorithm>
@@ -145,9 +150,10 @@ Result<fs::path> active_database(const fs::path& folder) {
 
 class Converter final : public raft::legacy::Converter {
  public:
-  // Whether the data has the old format. An old store has the file kv/ACTIVE, and no RocksDB tables
-  // directly in kv/. Both tests are needed, because the later release c412ef1 leaves ACTIVE in
-  // place and writes its tables in kv/.
+  // Whether the data has the format of release aa8bf2e. If there is a snapshot, its magic bytes
+  // decide. Otherwise the store is old if kv/ directly contains the file ACTIVE but no RocksDB
+  // tables. ACTIVE alone is no proof: the later release c412ef1 leaves that file in place and
+  // writes its tables beside it.
   bool is_old(const std::string& directory, const std::optional<Bytes>& snapshot) const override {
     if (snapshot) return snapshot->starts_with(old_magic);
     const fs::path folder = fs::path(directory) / store_name();
@@ -174,7 +180,8 @@ class Converter final : public raft::legacy::Converter {
   }
 
   Result<Bytes> reply(BytesView old) const override {
-    // The new codes for created, replaced, deleted, not_found, precondition_failed and malformed.
+    // Maps the old outcome codes 1 to 6 to the new ones. In order, they mean created, replaced,
+    // deleted, not_found, precondition_failed and malformed.
     constexpr std::array<std::uint8_t, 6> outcomes{1, 2, 3, 5, 6, 9};
     Reader in(old);
     const auto format = in.u8();
@@ -245,7 +252,8 @@ class Converter final : public raft::legacy::Converter {
       }
       Reader in(value);
       const bool is_known = in.u8() == 1;
-      // In both item records and the state record, the next fields are three 64-bit numbers.
+      // Three 64-bit numbers follow. An item ("d") has its create index, change index and version
+      // here. The state record ("s") has the applied index, key count and byte count.
       const BytesView numbers = in.take(indexes_bytes);
       const bool is_item = key.starts_with('d');
       if (!is_known || !in.ok() || (!is_item && key != "s")) return undecodable(folder);

@@ -39,7 +39,8 @@ raft::Result<ClientTls> read_join_tls(const Options& options) {
     return read_client_tls(options.tls->authority);
   }
   auto tls = read_client_tls(options.join_authority);
-  // Verify the host name, because the CA also issues certificates to hosts outside the cluster.
+  // Verify the host name too. The CAs trusted here (--join-ca, or else the system's) may also issue
+  // certificates to hosts outside the cluster.
   if (tls) tls->checks_names = true;
   return tls;
 }

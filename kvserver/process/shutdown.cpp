@@ -79,7 +79,7 @@ void Shutdown::begin() {
   if (has_begun_) return;
   has_begun_ = true;
   notify("STOPPING=1");
-  // Exiting during recovery is safe, because the next start repeats it.
+  // Exit at once if the node is still recovering its data. The next start repeats the recovery.
   if (is_recovering_) {
     log_.flush();
     std::_Exit(exit_code_);

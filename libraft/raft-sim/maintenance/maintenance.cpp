@@ -13,7 +13,7 @@ namespace {
 const std::string note_prefix = "maintenance: ";
 
 /// Returns a fault-free profile. Its limits, timeouts and state machine type are copied from
-/// `drawn`.
+/// `drawn`, the main simulation's random profile.
 Profile calm_profile(const Profile& drawn, core::Random& random) {
   Profile profile;
   profile.seed = drawn.seed;
@@ -39,7 +39,8 @@ Profile large_profile(const Profile& drawn, core::Random& random) {
   return profile;
 }
 
-/// Runs `maintain` on a new cluster, and reports its trace, notes and violation to `outer`.
+/// Runs `maintain` on a separate, new cluster. Passes that cluster's trace, its maintenance
+/// coverage points and any invariant violation on to `outer`, the main simulation.
 template <class Maintain>
 void run_apart(World& outer, const Profile& profile, Maintain maintain) {
   const World* inner = nullptr;

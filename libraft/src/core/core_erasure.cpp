@@ -43,10 +43,12 @@ void Core::follow_return(const LoggedMembership& committed) {
       hard_.erased = {hard_.term, {}, *first_contact_};
     if (hard_.erased || is_named_by(committed)) first_contact_.reset();
   }
-  // Clear the tombstone set above once the replica has proved to be a member. Do it now, because
-  // `committed` may remove the replica, and the tombstone would hide that removal. Both must hold:
-  // - `committed` is a new change, not replayed history. It follows the log's base and
-  //   `erased.awaited`, the leader's last entry when it first contacted this replica.
+  // Stop ignoring membership changes once `committed` is a new change to a group that this replica
+  // belongs to. `committed` may remove the replica, and that removal must take effect. So clear the
+  // tombstone `hard_.erased` if all of these hold:
+  // - The tombstone comes from starting with an empty log, so `erased.last` is unset.
+  // - `committed` is not replayed history. It comes after the log's base and after
+  //   `erased.awaited`, which was the leader's last entry at its first contact with this replica.
   // - The membership just before `committed` includes this replica.
   const Erasure& erased = hard_.erased;
   if (!erased || erased.last != EntryId{} || erased.awaited == EntryId{}) return;
@@ -67,7 +69,8 @@ void Core::follow_return(const LoggedMembership& committed) {
 void Core::return_if_caught_up() {
   const EntryId committed{*log_.term_at(hard_.commit), hard_.commit};
   if (committed < std::max(hard_.erased.last, hard_.erased.awaited)) return;
-  // Keep waiting if the leader has sent only a snapshot, since its last entry is not known yet.
+  // Keep waiting if this replica has received only a snapshot. A snapshot does not say where the
+  // leader's log ends, so `erased.awaited` is still unknown.
   if (hard_.erased.awaited == EntryId{} && hard_.commit == log_.base().last.index) return;
   const LoggedMembership& current = log_.membership_at(hard_.commit);
   if (!current.membership->names(options_.id, options_.instance)) return;

@@ -5,8 +5,8 @@
 namespace raft::core {
 namespace {
 
-/// Scales `value` by the fraction of the averaging period (two election timeouts) that `time`
-/// covers. The fraction is capped at 1.
+/// Weights `value` for the moving average of the latency, which spans two election timeouts.
+/// Returns value * min(time / span, 1).
 Duration weighed(Duration value, Duration time, Duration election_timeout) {
   const Duration span = 2 * election_timeout;
   if (time >= span) return value;

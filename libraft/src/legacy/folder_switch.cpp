@@ -99,9 +99,9 @@ Result<void> move_new_files(const fs::path& folder) {
   return done ? remove_tree(work) : done;
 }
 
-/// Checks that each folder marked as pending still has its subfolder of converted files. A
-/// completed switch removes that subfolder, so without this check an unmounted disk would be
-/// mistaken for a completed switch.
+/// Fails if a folder still has a .pending marker but its subfolder of converted files is missing,
+/// as when its disk is not mounted. Without this check, the folder would seem to be converted
+/// already, because a finished folder has no such subfolder either.
 Result<void> check_pending_folders(const fs::path& log) {
   if (!is_there(log / building_name)) return {};
   const auto paths = list(log / building_name);

@@ -21,13 +21,13 @@ namespace raft::node {
 /// instead. In that case, restoring the same backup twice reuses indexes.
 Index index_after_skip(Index last, std::chrono::system_clock::time_point now);
 
-/// Returns the term at which a restored or recovered cluster starts. Terms serve as fencing tokens,
-/// so the result must exceed every term of the former cluster. The number of seconds since 2020 is
-/// used, because no cluster averages one election per second. That number is capped at 2^31,
-/// because nodes reject a term that jumps by 2^32 or more.
+/// Returns the term at which a restored or recovered cluster starts. `last` is the former cluster's
+/// last known term. Terms serve as fencing tokens, so the result must also exceed any later term of
+/// that cluster. The result is the number of seconds since 2020, because no cluster averages one
+/// election per second. It is capped at 2^31, because nodes reject a term jump of 2^32 or more.
 ///
-/// If the clock value is implausibly early or at most `last`, the result is `last` plus an offset
-/// that changes every second. A later restore is then not guaranteed a higher term than this one.
+/// If that number is implausibly low or at most `last`, the result is `last` plus an offset that
+/// changes every second. A later restore is then not guaranteed a higher term than this one.
 Term term_after_skip(Term last, std::chrono::system_clock::time_point now);
 
 /// Returns the term and index from which a restored or recovered cluster continues. Calls

@@ -67,8 +67,9 @@ void Conduct::sends(GroupId group, const ServiceMessage& message) {
 void Conduct::gets(GroupId group, const ServiceMessage& message,
                    const std::function<void()>& deliver) {
   const replica::Replica* const replica = world_.replica(node_.id, group);
-  // The node must handle these message types even if must_ignore() is true for their sender. They
-  // either carry the sender's instance id or concern the whole node.
+  // A leader must ignore a peer that has a member's node id but the wrong instance id. These
+  // message types are exempt: they either state the sender's instance id themselves, or concern the
+  // whole node instead of one group.
   const bool is_for_all =
       is_any<JoinRequest, FoundingRequest, AdmissionRequest, NodeHeartbeat>(message.body);
   if (!is_for_all && must_ignore(group, message.from)) {
@@ -88,8 +89,9 @@ void Conduct::gets(GroupId group, const ServiceMessage& message,
   require(false, group, "V30", std::string("does not answer a ") + name);
 }
 
-/// If the leader grants a forwarded read without a heartbeat round or a lease, then the leader and
-/// `asker` alone must form a quorum (of both configurations, during a joint change).
+/// Delivers a read forwarded by `asker`, and checks that the leader does not grant it too early.
+/// Without a heartbeat round or a lease, the leader may grant it only if the leader and `asker`
+/// together form a quorum (of both configurations, during a joint change).
 void Conduct::check_read(GroupId group, NodeId asker, const std::function<void()>& deliver) {
   const replica::Replica& replica = *world_.replica(node_.id, group);
   const core::Core& core = replica.core();
@@ -138,9 +140,9 @@ bool Conduct::must_ignore(GroupId group, NodeId peer) const {
   return core.is_leader() && member != nullptr && member->instance != directory->second;
 }
 
-// Returns the leader's replication state for `peer`. Times are relative to the election deadline.
-// After a process pause or a sleep, the replica shifts that deadline and its other timestamps by
-// the same amount, so the relative times do not change.
+// Returns the leader's replication state for `peer`, so that callers can detect a change in it.
+// After a process pause or a group's sleep, the replica shifts all its timestamps by the same
+// amount. To keep that from counting as a change, times are relative to the election deadline.
 Conduct::Credit Conduct::credit_of(const core::Core& leader, NodeId peer) {
   const core::Progress& progress = leader.leader_state()->peers.at(peer);
   return {leader.term(),
@@ -249,9 +251,10 @@ void Conduct::sets_peers(const PeerAddresses& peers) {
   }
 }
 
-// Checks that the node dials every peer known to one of its groups, and no others. Two extra kinds
-// of peer are tolerated: a leader that is not in the node's memberships, and a removed leader from
-// which the node still awaits replies.
+// Checks that the node dials every peer that one of its groups knows (Core::knows()). It may dial
+// only two other kinds of node:
+// - A group's leader that the node does not list as a member.
+// - A removed leader from which the node still awaits replies.
 void Conduct::check_peers() {
   std::set<NodeId> known;
   std::set<NodeId> tolerated = leaders_;

@@ -1,5 +1,6 @@
-// Records the inputs and replies of one group's state machines. Recording is always on, because a
-// run with a nondeterministic state machine cannot be reproduced later.
+// Records the inputs and replies of one group's state machines, for failure reports. Recording is
+// always on, because rerunning a seed may not repeat the failure if the state machine is
+// nondeterministic.
 #pragma once
 
 #include <map>
