@@ -106,8 +106,9 @@ struct GroupBackend::Pending {
   Pending(const Look& what, const asio::any_io_executor& executor, Clock::time_point until)
       : look(what), timer(executor, until) {}
 
-  // Owned by the waiting request, so this reference dangles once that request times out. The
-  // timeout and a reader thread race to set `is_taken`. The thread may call `look` only if it wins.
+  // The read function to run. The waiting request owns it, so this reference dangles once the
+  // request times out. To prevent a late call, the timeout and the reader thread both try to set
+  // `is_taken`, and only the first to do so proceeds.
   const Look& look;
   const Clock::time_point queued = Clock::now();
   asio::steady_timer timer;
@@ -129,8 +130,8 @@ std::shared_ptr<GroupBackend::Pending> GroupBackend::next_look() {
   return pending;
 }
 
-/// Runs `look` on a thread that may wait for the disk. Returns `timed_out` if it has not started by
-/// the deadline.
+/// Runs the read function `look` on a reader thread, where it may block on the disk. Returns
+/// `timed_out` if `look` has not started by `until`.
 asio::awaitable<raft::Result<void>> GroupBackend::look_elsewhere(const Look& look,
                                                                  Clock::time_point until) {
   const auto pending = std::make_shared<Pending>(look, executor_, until);
@@ -170,8 +171,9 @@ asio::awaitable<std::unique_ptr<raft::SnapshotReader>> GroupBackend::back_up(
   co_return std::move(backup);
 }
 
-// Writes a snapshot of an in-memory store, or compacts an on-disk store. In both cases the Raft log
-// can then be compacted too. A failure leaves the files unchanged.
+// Reclaims the disk space of deleted data: an in-memory store writes a new snapshot, and an on-disk
+// store compacts its files. The Raft log can then be compacted too. A failure leaves the files
+// unchanged.
 asio::awaitable<void> GroupBackend::rewrite_files() {
   store_.request_compaction();
   co_await group_->async_take_snapshot(as_results);

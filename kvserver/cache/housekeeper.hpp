@@ -1,7 +1,8 @@
-// The cache's background tasks. Every node reports its clients' reads to the eviction policy
-// through the Raft log, frees the disk space and memory of deleted keys, and detects when it is cut
-// off from the cluster. The leader also proposes the log entries that expire keys and set the data
-// size limit.
+// The cache's background tasks. Every node:
+// - tells the eviction policy, through the Raft log, which keys clients have read;
+// - frees the disk space and memory of deleted keys;
+// - detects when it is cut off from the cluster.
+// The leader also proposes the log entries that expire keys and set the data size limit.
 #pragma once
 
 #include <algorithm>
@@ -66,15 +67,16 @@ class SpareMemory {
   std::optional<std::uint64_t> lowest_ = 0;
   std::optional<Bytes> cursor_;  // Where the current Store::repack() pass resumes.
   std::uint64_t moved_ = 0;      // The bytes that were repacked since the last trim.
-  // The spare memory at its last significant change. A measurement that differs by `margin_` or
-  // more replaces this value and resets `passes_`.
+  // The baseline for detecting a change in spare memory. When measure() differs from the baseline
+  // by `margin_` or more, its result becomes the new baseline and `passes_` is reset.
   std::uint64_t settled_ = 0;
   // The number of repacking passes started since `settled_` last changed.
   unsigned passes_ = 0;
   std::uint64_t data_peak_ = 0;  // The peak data size since has_data_shrunk() last returned true.
 };
 
-/// Must be used only on the backend's executor. Stop that executor before destroying this object.
+/// Runs the cache's background tasks. Use it only on the backend's executor, and stop that executor
+/// before destroying this object.
 class Housekeeper {
  public:
   /// `cache` must outlive this object. `stored_bytes` is the total size of the store and snapshot

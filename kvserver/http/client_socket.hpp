@@ -47,8 +47,8 @@ class ClientSocket {
   void consume(std::size_t bytes) { taken_ += bytes; }
   /// Returns the arrival time of the last consumed byte. Call it right after consume().
   HttpShared::Clock::time_point received_at() const;
-  /// Clears the times that received_at() looks up. Call it when the current request is incomplete:
-  /// its last byte is yet to arrive, so the times recorded so far are no longer needed.
+  /// Discards the arrival times recorded for received_at(). Call it while waiting for the rest of a
+  /// request: only the arrival time of the request's last byte will be needed.
   void forget_arrivals() { arrivals_.clear(); }
   /// Starts reading more input. With `is_body`, it uses a larger buffer.
   void receive(bool is_body);
@@ -73,8 +73,9 @@ class ClientSocket {
   /// Returns the time at which the last asynchronous write completed. Writes are asynchronous if
   /// the kernel's send buffer is full or TLS is in use.
   HttpShared::Clock::time_point drained_at() const { return drained_at_; }
-  /// Whether a write is pending and the client reads too slowly. The client has `periods` times
-  /// `write_grace` to read each quota of bytes (10 KiB by default; see HttpLimits::write_grace).
+  /// Whether a write is pending and the client reads too slowly. With the default HttpLimits, the
+  /// client must read 10 KiB every 10 seconds (`write_grace`). `periods` multiplies the time
+  /// allowed.
   bool is_reader_slow(int periods);
 
   /// Closes the sending side. The socket can still receive.

@@ -17,9 +17,9 @@ namespace kv {
 /// directory. Stores any warnings in `warnings`.
 Failure check_files(const Options& options, std::vector<std::string>& warnings);
 
-/// Checks whether a running node could restart. Whenever a watched file changes, it runs
-/// check_files() and checks the data directory. Otherwise a bad change would go unnoticed until the
-/// next start, which may be months away.
+/// Checks whether a running node could restart, so that a bad file is noticed now and not at the
+/// next start, which may be months away. Runs check_files() and checks the data directory whenever
+/// a watched file changes.
 class NextStart {
  public:
   /// Called on another thread after each check, with the reason why the next start would fail. The

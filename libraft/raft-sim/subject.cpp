@@ -14,8 +14,8 @@ std::size_t& failing_from() {
 
 }  // namespace
 
-// Replaces the global allocation functions. The throwing `operator new` fails for sizes of at least
-// failing_from(). The nothrow form ignores that limit.
+// Replaces the global allocation functions to simulate running out of memory. The throwing
+// `operator new` fails for sizes of at least failing_from(). The nothrow form ignores that limit.
 [[gnu::noinline]] void* operator new(std::size_t bytes) {
   void* const memory = bytes < failing_from() ? std::malloc(bytes + (bytes == 0 ? 1 : 0)) : nullptr;
   if (memory == nullptr) throw std::bad_alloc();

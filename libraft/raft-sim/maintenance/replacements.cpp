@@ -1,5 +1,5 @@
-// An operator who replaces disks and hosts, moves groups and reuses their ids, in any order that
-// the manual allows.
+// Simulates an operator who replaces disks and hosts, moves groups between hosts and reuses group
+// ids, in any order that the manual allows.
 #include <algorithm>
 #include <chrono>
 #include <deque>
@@ -252,8 +252,8 @@ class Replacer {
           shard.way == Way::join ? join_through(addresses) : wait_to_be_added());
     }
     if (!newcomer.node.is_up() || !may_ask(shard, leader)) return;
-    // Restart to retry the join. A deposed leader may have refused it, because that leader's
-    // membership still lists the node's old data directory.
+    // If the newcomer's replica is not running, restart its node to retry the join. The join may
+    // have been refused by a deposed leader that still lists the node's old data directory.
     if (newcomer.working(group) == nullptr) return fleet_.restart(newcomer);
     if (leader.working(group)->core().membership().membership->find(newcomer.node.id) != nullptr)
       return;

@@ -1,5 +1,5 @@
-// The scripted scenarios. Each does nothing if the cluster is too small or lacks the options for
-// it. Codes such as V22 name the invariants in docs/internals/invariants.md.
+// The scripted scenarios. A scenario does nothing if it needs more nodes or other options than the
+// cluster has. Codes such as V22 name the invariants in docs/internals/invariants.md.
 #pragma once
 
 #include "scenarios/stage.hpp"
@@ -37,9 +37,8 @@ void pauses(Stage& stage);
 void restarts_group(Stage& stage);
 void catches_up(Stage& stage);
 
-// A wiped node tries to rejoin before all groups have removed it. It must become a voter in a group
-// that has removed it (V4). The leader of a group that still lists its old data directory must
-// ignore it (M11).
+// A wiped node tries to rejoin when only some groups have removed its old replica. In those groups,
+// the node must become a voter (V4). In the others, the leader must ignore the node (M11).
 void returns_too_early(Stage& stage);
 
 // leaders.cpp
@@ -63,7 +62,8 @@ void deserts_leader(Stage& stage);
 void rots_log(Stage& stage);  ///< V28: a follower catches up despite a corrupt leader log.
 
 // damage.cpp
-/// V15: writes that free space continue while the leader is damaged and all disks are low on space.
+/// V15: a write that frees disk space still succeeds while all disks are low on space and the
+/// leader's state is damaged.
 void damages_leader(Stage& stage);
 void stalls_source(Stage& stage);       ///< H6: a replica heals although a member hangs.
 void leaves_one_learner(Stage& stage);  ///< H7: damaged voters are repaired from a learner.
@@ -73,8 +73,8 @@ void copies_wrong_state(Stage& stage);
 void restarts_wrong_state(Stage& stage);
 
 // contradictions.cpp
-// O2: if two members contradict each other, the one that may have lost data stops. The cluster is
-// unusable afterwards.
+// O2: forges a message that conflicts with its recipient's state, such as one from a second leader
+// in the same term. The member that may have lost data must stop. Leaves the cluster unusable.
 void contradicts(Stage& stage);
 
 // mistakes.cpp

@@ -43,8 +43,8 @@ std::string list_troubles(const std::vector<NodeId>& ids, TroubleOf trouble_of) 
 std::optional<Error> Core::objection_to_change(const Membership& next) const {
   std::optional<Error> objection = next.is_joint() ? why_no_majority(next) : std::nullopt;
   if (!objection) objection = why_writes_would_stop(next, Space::needed);
-  // The check above allows any change if the group is already short of disk space. Such a group
-  // must still be able to commit deletes and membership changes, so check again ignoring space.
+  // Check again, ignoring disk space. If full disks already block writes, the check above allows
+  // any change, but the group must remain able to commit deletes and membership changes.
   if (!objection) objection = why_writes_would_stop(next, Space::not_needed);
   return objection ? objection : why_no_sound_state(next);
 }

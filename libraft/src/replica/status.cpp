@@ -23,8 +23,9 @@ void add_if_known(Healths& all, NodeId id, const Health& health, bool is_short) 
 
 /// Sets `is_slow` for each member that syncs or applies much more slowly than a majority of voters.
 ///
-/// A voter that has written nothing yet reports a sync time of 0, which does not show that its disk
-/// is fast. That 0 is ignored, unless the member being judged has a stuck disk (`is_stuck`).
+/// A voter that has written nothing yet reports a sync time of 0, and does not count as having a
+/// faster disk. It does count against a member whose syncs take ten election timeouts or more
+/// (`is_stuck`), since that is slow for any disk.
 void find_slow(Healths& all, const Membership& membership, Duration election_timeout) {
   for (auto& item : all) {
     const auto majority_is_quicker = [&](Duration MemberHealth::*time, Duration least) {

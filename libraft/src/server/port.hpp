@@ -25,7 +25,8 @@ class ServerPort {
   virtual ~ServerPort() = default;
 
   virtual Time now() const = 0;
-  /// Returns the time left. It is never 0, because a deadline of 0 selects default_deadline.
+  /// Returns the time left before `until`. The result is always positive, because a request would
+  /// interpret a timeout of 0 as "use default_deadline".
   Duration time_until(Time until) const { return std::max(until - now(), Duration{1}); }
   virtual void sleep(Duration duration) = 0;
   /// Whether the calling thread is one that serves requests. A blocking call there could deadlock.

@@ -25,11 +25,11 @@ class Bootstrap {
 
   Bootstrap(StartContext& start, Events events) : start_(start), events_(std::move(events)) {}
 
-  /// If the node has no cluster, delays any bootstrap by Home::quiet. The node may have lost its
-  /// disk, and its old cluster needs time to contact it. The delay starts with the first tick,
-  /// since no peer can connect earlier.
+  /// Makes a node without a cluster wait before it bootstraps one: the node may have lost its disk,
+  /// and its old cluster needs time to contact it. Home::quiet sets the length of the wait. The
+  /// wait starts with the first tick, since no peer can connect earlier.
   void listen_first();
-  /// Starts the bootstrap. Returns the new log if this node could write it immediately. Otherwise
+  /// Starts the bootstrap. If it completes immediately, returns the group's initial log. Otherwise
   /// returns nullopt, and later calls of advance() continue the bootstrap.
   Result<std::optional<RecoveredLog>> begin(const RecoveredLog& empty);
   void end() { gathering_.reset(); }

@@ -48,10 +48,11 @@ std::optional<Error> damage_left(GroupId group, const storage::KvEngine& engine)
   return scanned.error();
 }
 
-// Erases the group's log, in up to two attempts. The engine drops a corrupt table file only after a
-// read has hit the corruption. The first attempt can therefore miss corruption in records that log
-// compaction has deleted, since it does not read them. damage_left() does read them, which lets the
-// second attempt drop the file.
+// Erases the group's log. This can take two attempts if a table file is corrupt, because the engine
+// drops such a file only after a read has hit the corruption:
+// 1. The first attempt misses corruption in records that log compaction has already deleted.
+// 2. damage_left() reads those records too, and hits the corruption.
+// 3. The second attempt can now drop the file.
 Result<void> erase_log(GroupId group, storage::KvEngine& engine) {
   storage::KvBatch batch;
   if (auto staged = storage::LogStore(engine, group).stage_erasure(batch); !staged) return staged;

@@ -78,8 +78,9 @@ class Versions {
     std::uint64_t unanswered = 0;
   };
 
-  /// A member's GroupOptions::hold_version. It still applies for a while after the member's
-  /// removal, so that the cluster version does not rise while an operator replaces the node.
+  /// The cap that a member puts on the cluster version (GroupOptions::hold_version). The cap stays
+  /// for a while after the member's removal, so that the version does not rise while an operator
+  /// replaces the node.
   struct KnownHold {
     ClusterVersion accepted;
     std::optional<Instant> removed_at{};

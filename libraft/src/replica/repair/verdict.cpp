@@ -10,9 +10,11 @@ namespace {
 
 using Verdict = StateComparison::Verdict;
 
-/// Returns the digest of the member that the operator has chosen, if any. Otherwise returns the
-/// digest that a majority reports. That majority must have at least two members, even if the group
-/// has only one voter. Members whose state came from a peer (`collected.copies`) do not count.
+/// Returns the state digest that counts as correct, or nullopt if that is undecided.
+///
+/// If the operator has chosen a member to trust, only that member's digest can win. Otherwise a
+/// majority of voters must agree, and at least two members even in a group with one voter. Members
+/// whose state came from a peer's snapshot do not count, since they may share that peer's error.
 std::optional<std::uint64_t> winning_digest(const CollectedDigests& collected,
                                             const Membership& membership) {
   if (collected.trusted) return collected.trusted_digest(membership);

@@ -21,7 +21,7 @@ Instant deadline_in(const Expiry& expiry, Instant now) {
 
 }  // namespace
 
-/// Starts a request, unless its deadline may already have passed on the caller's node. Returns
+/// Starts a forwarded request, or fails it if `expiry` has passed or is from another term. Returns
 /// whether the request is still pending.
 bool Forwarded::start_forwarded(NodeId from, Request request, AnyDone done, const Expiry& expiry) {
   if (has_expired(expiry, core_.term(), sleep_.now())) {
@@ -54,11 +54,11 @@ void Forwarded::received(NodeId from, ProposeRequest request) {
     }
     context_.send(from, std::move(reply));
   };
-  // Refuse the command if this leader is overloaded. This must precede the `broken_chains_` check
-  // below, whose error, `dropped`, makes the follower resend the command and so adds load.
+  // A chain is a sequence of commands from one follower that must stay in order. Once a command is
+  // refused, `broken_chains_` records its chain, and the rest of that chain is refused too.
   //
-  // A chain is a sequence of commands that must stay in order. Refusing one command breaks its
-  // chain, so that the later ones are refused too.
+  // Check for overload first. A broken chain is reported as `dropped`, which makes the follower
+  // resend the command, and resending would add to the overload.
   const Instant now = sleep_.now();
   if (context_.leads() && !has_expired(request.expiry, core_.term(), now)) {
     if (std::optional<Error> busy = requests_.overload(deadline_in(request.expiry, now))) {

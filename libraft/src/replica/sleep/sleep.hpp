@@ -31,9 +31,9 @@ class Sleep {
   /// must wake the leader.
   bool has_given_up(NodeId peer) const;
 
-  /// Whether this sleeping leader must wake to refresh a member's health, which members report only
-  /// while awake. True if a member was slow when the leader fell asleep, and that measurement has
-  /// since expired.
+  /// Whether this sleeping leader must wake to check if a slow member has recovered. Members report
+  /// their health only while awake. True if a member's last report showed slow syncs or applies,
+  /// and the leader has slept long enough for that report to expire.
   bool has_outdated_health(Instant now) const;
 
   /// Wakes this replica. A leader then wakes its peers, and a follower its leader. The peer `by` is

@@ -1,4 +1,4 @@
-// The lines of a printed trace.
+// Formats simulation events as the lines of a printed trace.
 #pragma once
 
 #include <iosfwd>

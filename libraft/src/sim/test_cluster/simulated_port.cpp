@@ -268,8 +268,8 @@ Result<Term> SimulatedPort::await_leadership(Time until) {
 }
 
 Result<LoggedMembership> SimulatedPort::await_membership(Index after, Time until) {
-  // An unwinding task is not allowed to wait, and returning an error would make the Server retry
-  // forever. Suspend the task permanently instead.
+  // A task may not wait while its stack is being unwound. Suspend such a caller permanently,
+  // because returning an error would make the Server retry forever.
   if (!tasks_.may_act()) tasks_.abandon_caller();
   const auto start = [=](replica::Replica& replica, const Answer<LoggedMembership>& answer) {
     return replica.await_membership(after, [&replica, answer](const Result<void>& result) {

@@ -184,9 +184,9 @@ NodeId TestCluster::Impl::add_server(bool is_earlier) {
 }
 
 void TestCluster::Impl::started(NodeId id) {
-  // Keep the Raft log from being compacted: cap the durable index that each store reports
-  // (`shown_max`) at 0 until libraft requests a flush. Without the cap, a store that syncs on its
-  // own would let libraft compact the log after every command.
+  // If the retention settings are meant to keep the whole Raft log, make each store report a
+  // durable index of 0 until libraft requests a flush or a restore. A store that syncs on its own
+  // would otherwise let libraft compact the log after every command.
   if (world.node(id).lives == 1 && never_compacts(options.group.retention)) {
     for (auto& [group, store] : world.node(id).stores) store.shown_max = {};
   }

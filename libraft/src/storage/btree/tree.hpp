@@ -9,8 +9,8 @@
 
 namespace raft::btree {
 
-/// Only one thread at a time may use a Tree. If put() or erase() throws std::bad_alloc, the content
-/// is unchanged.
+/// A copy-on-write B+ tree. Only one thread at a time may use it. If put() or erase() throws
+/// std::bad_alloc, the content is unchanged.
 class Tree {
  public:
   /// A copy of this pointer is an immutable snapshot, which any thread may keep and read.
