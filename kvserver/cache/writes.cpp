@@ -25,8 +25,9 @@ Refusal no_room(bool has_session) {
   return refusal;
 }
 
-// Returns how many non-evictable bytes the operation may add. An increment is counted regardless of
-// its ttl, because the existing key may be non-evictable.
+// Returns how many non-evictable bytes the operation may add. A key is evictable only if its ttl
+// exceeds `protected_time`. An increment is counted regardless of its ttl, because it may update an
+// existing non-evictable key.
 std::uint64_t pinned_bytes_of(const Operation& operation) {
   const bool stores = operation.kind == Kind::put || operation.kind == Kind::touch;
   const bool pins =
@@ -74,8 +75,9 @@ std::uint64_t fingerprint_of(Command command, std::span<const Index> any_of) {
   return raft::util::Reader(hash).u64();
 }
 
-// Whether the committed cluster version, as known to the store or to libraft, supports `feature`.
-// If so, the leader need not check again: any command proposed now follows the upgrade in the log.
+// Whether the committed cluster version supports `feature`. Checks both the store's and libraft's
+// view of that version. If true, a new command can safely use the feature: it will follow the
+// version upgrade in the log.
 bool cluster_has(Backend& backend, Feature feature) {
   return has(backend.store().state().version, feature) ||
          has(backend.status().version.machine, feature);
@@ -175,10 +177,12 @@ Cache::Awaitable<Replies> Cache::propose(Access& access, Bytes command, Shape sh
   access.entry = applied->id;
   auto replies = decode_replies(applied->reply);
   if (!replies) throw refusal_of({});
-  // Report session_expired if this attempt used a closed session and so was not executed. Session
-  // names change in cluster version 3, and keeps_former_name() closes an old session by proposing
-  // an empty command in it. A late attempt in that session gets the cached, empty `replies`.
-  // Another attempt may have executed the write under the new session name.
+  // Empty `replies` mean that this attempt was not executed, because its session was closed.
+  // Cluster version 3 renames sessions, and keeps_former_name() closes the old session by proposing
+  // an empty command in it. A late attempt counts as a duplicate of that command.
+  //
+  // Report session_expired, since the write's outcome is unknown: another attempt may have executed
+  // it under the new session name.
   if (replies->empty() && !access.session.client.empty()) {
     throw Refusal(raft::Error{raft::Errc::session_expired}, Attempt{});
   }

@@ -64,7 +64,7 @@ class Responder {
   /// Whether `target` is a health check, which is answered even when there are too many
   /// connections. Any thread may call this.
   virtual bool is_health_check(std::string_view target) const = 0;
-  /// Returns when `request` may start relative to earlier requests. Any thread may call this.
+  /// Returns the pipelining rule for `request`. Any thread may call this.
   virtual Pipelining pipelining_of(const Request& request) const = 0;
   /// Queues one step of long-running work, to run when it will not delay urgent work. `step` never
   /// runs within this call.

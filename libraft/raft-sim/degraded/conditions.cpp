@@ -69,8 +69,8 @@ Conditions draw_conditions(std::uint64_t seed) {
   // A durable state machine captures a snapshot rarely (only when a peer needs one), but may copy
   // its whole database to do so. Model that with a longer delay per capture.
   if (kind == Kind::captures && profile.is_durable) drawn.slowness.each *= 4;
-  // Make a volatile state machine capture snapshots more often. A leader reuses its last snapshot
-  // for peers until the log has grown enough, and `snapshot_log_bytes` scales that threshold.
+  // Make a volatile state machine capture snapshots more often. With a lower `snapshot_log_bytes`,
+  // a leader is quicker to capture a new snapshot for a peer instead of reusing the last one.
   if (kind == Kind::captures && !profile.is_durable) {
     profile.group.retention.snapshot_log_bytes = std::size_t{64} << 10;
   }

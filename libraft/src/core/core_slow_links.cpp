@@ -26,12 +26,12 @@ void Core::peer_is_sending(NodeId id, Duration clock, Instant at, Instant now) {
   const auto delayed = [&](Duration heard) {
     return heard == Duration{0} ? Instant::min() : at - std::max(clock - heard, Duration{0});
   };
-  // Corrects `heard`, the recorded send time of the peer's last message. After this process was
-  // suspended, stood_still() moves `heard` forward and may overshoot. So cap it at `clock`, the
-  // latest timestamp received from the peer.
+  // Caps `heard`, the recorded send time of the peer's last message, at `clock`, the peer's latest
+  // timestamp. `heard` can be too high after this process was suspended, because stood_still() adds
+  // the length of the suspension to it.
   //
-  // Skip the correction soon after an idle group wakes up. If `clock < heard` then, the likelier
-  // cause is that a congested link has delivered an old `clock`.
+  // The cap is skipped soon after an idle group wakes up. At that time, `clock < heard` more likely
+  // means that a congested link has delivered an old timestamp.
   const auto correct = [&](Duration& heard, Instant contact, Instant woken) {
     if (at > contact && now_ - woken > link_delay_max * options_.timing.election_timeout) {
       heard = std::min(heard, clock);

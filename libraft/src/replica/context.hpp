@@ -77,10 +77,12 @@ struct Context {
   /// differs from the member's, because such a peer lacks the member's log, term and vote. A
   /// non-leader lets them pass, because its own view of the membership may be outdated.
   bool ignores(NodeId peer) const { return core.is_leader() && is_other_directory(peer); }
-  /// Whether the peer is known to be a member: the transport has verified its node id, and the
-  /// membership lists that id with the same instance id (if known). Only such a peer's messages
-  /// count as evidence of data loss when they contradict this replica's log. Any other peer may
-  /// belong to an unrelated group with the same group id.
+  /// Whether `peer` is a verified member of this group. The transport must have verified the peer's
+  /// node id, and the membership must list that id. If this node has learned the peer's instance
+  /// id, that must match the membership too.
+  ///
+  /// If a verified member contradicts this replica's log, one of the two has lost data. Any other
+  /// peer may just belong to an unrelated group that uses this group's id.
   bool is_proven_member(NodeId peer) const;
   /// Whether the peer is connected, and its instance id does not conflict with the membership.
   bool reaches(NodeId peer) const { return connected.contains(peer) && !is_other_directory(peer); }
@@ -116,7 +118,8 @@ struct Context {
   NodeId told_leader;  ///< The leader that was last reported to Driver::leader_changed().
   LeaderClock leader_clock;
   std::set<NodeId> connected;
-  std::optional<UnfitSnapshot> unfit_snapshot;  ///< Set while the disk has no room for it.
+  /// Set while this node's disk has no room for the leader's snapshot.
+  std::optional<UnfitSnapshot> unfit_snapshot;
   Counters counters;
   bool is_pumping = false;
 };

@@ -48,9 +48,11 @@ struct Item {
   std::uint64_t size = 0;
 };
 
-/// Returns the path that rename() must use to replace the target of `given`. Its last component is
-/// not a symbolic link, "." or "..". The target need not exist. ".." is never simplified as text,
-/// because "link/.." is the parent of the link's target, not the folder that holds the link.
+/// Resolves `given` until its last component is not a symbolic link, "." or "..". A rename() to the
+/// result replaces a link's target instead of the link. The target need not exist.
+///
+/// ".." is resolved through the file system, because "link/.." is the parent of the link's target,
+/// not the folder that holds the link.
 Result<fs::path> resolve(const std::string& given) {
   constexpr int links_max = 40;  // As in Linux.
   fs::path path = given;

@@ -226,11 +226,12 @@ std::string Bootstrap::waiting_for() const {
 
 // --- callers of other clusters ---
 
-// Whether `caller` is the founder (the node that writes the first log entry) of the bootstrap that
-// this node has agreed to. If so, this node may adopt the caller's cluster id unchecked.
+// Whether this node may adopt the cluster id of `caller`, a connecting peer, without verifying it.
+// Only one peer is trusted that far: the founder (the node that writes the first log entry) whose
+// bootstrap this node has agreed to.
 //
-// Any other caller may be from an old cluster that had a member with this node's id. Adopting that
-// cluster's id would spread it, through this node, to the founder of the new cluster.
+// Any other caller may belong to an old cluster that had a member with this node's id. This node
+// would adopt the old cluster's id and then pass it on to the new cluster's founder.
 bool Bootstrap::follows(const Hello& caller) const {
   return !start_.failure() && agreed_to_ == std::pair(caller.instance, caller.boot) &&
          may_belong_to(caller.cluster);
@@ -331,9 +332,9 @@ Result<void> Bootstrap::answer(const FoundingRequest& request, NodeId from, cons
     return Error{Errc::not_leader,
                  own + " still has the group: erase it there too, or let " + other + " join it"};
   }
-  // A joining node refuses to take part in a bootstrap. It returns a retryable error, because the
-  // requester may be configured correctly. For example, this node may have created the requester's
-  // cluster, and be joining it now only because it has lost its disk.
+  // A joining node refuses to take part in a bootstrap. The error is retryable, because the refusal
+  // does not prove that the requester is misconfigured. For example, this node may have
+  // bootstrapped a cluster with the requester, lost its disk, and be rejoining that cluster now.
   if (is_joining) return Error{Errc::not_leader, own + " joins a cluster and founds none"};
   // If this node is bootstrapping too (`gathering_`), both nodes must list the same initial
   // members. Otherwise this node is only waiting to be added, and accepts any list.

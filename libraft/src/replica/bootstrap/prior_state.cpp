@@ -21,9 +21,9 @@ Result<void> check_durable(const DurableStateMachine& machine, const RecoveredLo
                      ", but the log ends at 0; put back the data directory, or empty the store "
                      "and join again, or found a new cluster on it with Founding::from_store"};
   }
-  // Accept existing data in the store if the log begins at `origin`. This node then founded the
-  // cluster from that data, but crashed before restoring the initial snapshot. This start will
-  // restore it.
+  // Reject a store whose data did not come from the log, unless this node founded the cluster from
+  // that data. In that case the log begins at `origin`, and the node crashed before restoring the
+  // cluster's initial snapshot. The snapshot will be restored during this startup.
   if (log.base.last == origin || !machine.has_prior_state()) return {};
   return Error{Errc::conflict,
                std::string("the state machine's store has data that no log has written, and that "

@@ -1,6 +1,8 @@
 // Compares the states of the replicas. The leader appends a Compare entry; every replica hashes its
-// state as of that entry, collects the others' digests, and reaches its own verdict. standing.hpp
-// defines the terms "copy" and "split".
+// state as of that entry, collects the others' digests, and reaches its own verdict.
+//
+// A "copy" is a state that came from a peer's snapshot and that no comparison has confirmed yet. A
+// "split" means that the states differ and no majority agrees.
 #pragma once
 
 #include <cstdint>
@@ -135,9 +137,9 @@ class Comparisons {
   /// Whether this replica or a peer holds a state that came from a snapshot transfer, and that no
   /// comparison has confirmed yet.
   ///
-  /// A peer's state matters because this replica postpones log compaction until it sees that state
-  /// confirmed. This replica must request the comparison itself. The peer may never do so, because
-  /// it may have received confirming digests that this replica missed.
+  /// This replica postpones log compaction while a peer's state is unconfirmed, so it requests a
+  /// comparison in that case too. It cannot leave the request to the peer: the peer may already
+  /// consider itself confirmed, by digests that this replica missed.
   bool awaits_confirmation() const { return is_copy(standing_) || has_open_copies_; }
   void note_losers(const CollectedDigests& collected, const StateComparison& result);
   void draw_conclusions(const Round& round, StateComparison& result, bool is_receiving);

@@ -119,9 +119,9 @@ void Repair::snapshot_ended(const core::SnapshotWanted& wanted, const Result<voi
   accept_received();
 }
 
-/// Reports a received snapshot to the core. If this replica's divergent state is still being backed
-/// up, the report is postponed. Accepting the snapshot discards the log, so a crash before the
-/// backup is complete would lose that state.
+/// Reports a received snapshot to the core, which then discards the log. The report is postponed
+/// while this replica's divergent state is being backed up: after a crash during the backup, the
+/// log is needed to recover that state.
 void Repair::accept_received() {
   const lifecycle::Healing* const healing = context_.machine.state().healing();
   const bool is_being_kept =

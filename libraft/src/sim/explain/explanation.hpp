@@ -18,7 +18,8 @@ void explain(Summary::Violation& violation, const Transcript& transcript, const 
 /// Whether the explanation is enough to find the bug, so that the fault schedule need not be
 /// minimised.
 bool is_explained(const Summary::Violation& violation);
-/// Lists the faults that remain in the shrunk script. Used if is_explained() is false.
+/// Lists the faults in `shrunk`, the minimised run that still shows the violation. `is_cut_short`
+/// means that minimising stopped early. Used if is_explained() is false.
 std::string text_of_faults(const Summary::Violation& violation, const Script& shrunk,
                            bool is_cut_short);
 /// Returns the advice for a violation that does not recur when its seed is run again.

@@ -155,8 +155,9 @@ Result<void> StoredMachine::restore(SnapshotReader& snapshot, Index applied,
   return result;
 }
 
-/// Waits for the flush in real time, because the store may flush on a real background thread. A
-/// timeout in simulated time would expire before that thread runs.
+/// Asks the state machine to flush up to `upto`, and reports a violation if that takes longer than
+/// `flush_patience`. The wait is in real time, because the store may flush on a real background
+/// thread. A timeout in simulated time would expire before that thread runs.
 void StoredMachine::request_durable(Index upto) {
   store_.shown_max = std::max(store_.shown_max, upto);
   const Result<void> flushed = with_power_cut("request_durable()", 4, [&]() -> Result<void> {
@@ -236,9 +237,11 @@ std::optional<sandbox::Image> StoredMachine::draw_trial(std::uint64_t one_in) {
   return store_.folder->after_kill();
 }
 
-/// Runs the trial on a full disk, and reports any violation. A trial also simulates a kill and a
-/// power cut, so a violation may be unrelated to disk space. To find out, a failed trial is rerun
-/// with unlimited space. If a rerun fails too, its violation is reported instead.
+/// Repeats a commit() or restore() (the `trial`) on a nearly full disk, and reports any violation.
+///
+/// A trial also simulates a kill and a power cut, so a violation may be unrelated to disk space. A
+/// failed trial is therefore rerun with unlimited space. If a rerun fails too, the rerun's
+/// violation is reported instead.
 void StoredMachine::try_on_full_disk(const Trial& trial) {
   core::Random random(store_.random.next());
   const std::uint64_t room = random.between(0, std::uint64_t{1} << random.between(0, 17));

@@ -73,8 +73,8 @@ void Verdict::check_loading() {
 }
 
 /// Reports a violation if a node running the earlier release has stopped on data from the newer
-/// one. World tolerates such a stop, because randomized runs cause it on purpose by downgrading
-/// nodes.
+/// one. TestCluster needs its own check for this. The simulator's World accepts such a stop,
+/// because randomized runs cause it on purpose by downgrading nodes.
 void Verdict::check_earlier_nodes() {
   if (!world_.profile().has(Fault::upgrade)) return;
   for (const NodeId id : world_.ids()) {
@@ -109,8 +109,8 @@ const std::string* Verdict::report() {
   return &report_;
 }
 
-// Limits the text to `lines_max` lines, so that the whole report, with a two-line headline, fits in
-// 30 lines.
+// Describes each node's state, then the latest faults, failed calls and applied commands.
+// `lines_max` is chosen so that this text and a two-line headline fit in 30 lines.
 std::string Verdict::story() const {
   constexpr std::size_t lines_max = 27;
   constexpr std::size_t nodes_max = 15;
