@@ -43,8 +43,8 @@ constexpr std::size_t glanced_bytes_max = std::size_t{16} << 20;
 // then read once, instead of once for its size and again for its content.
 constexpr std::size_t guessed_bytes = std::size_t{1} << 20;
 
-// Glance::known lists the versions of a key for which a read skips copying the value. Index 0
-// matches every version, so a read with this list fetches only the key's metadata.
+// Pass this as Glance::known to read only a key's metadata. A read skips copying the value if the
+// key's version is listed in Glance::known, and index 0 matches every version.
 constexpr Index any_change[] = {Index{0}};
 
 // A listing with a delimiter groups keys into folders: "a/x" and "a/y" appear once, as "a/". A page
@@ -180,9 +180,9 @@ bool has_succeeded(const raft::Result<void>& looked) {
 
 }  // namespace
 
-// Returns the consistency level for a read. A read that shares an earlier read's barrier
-// (`access.fresh_at` is set) uses `stale`, to avoid a second barrier. The store must still be at or
-// past `fresh_at`: its applied index can go back while a damaged store is replaced.
+// Returns the consistency level for a read. If an earlier read's barrier covers this read too
+// (`access.fresh_at` is set), returns `stale` to avoid a second barrier. The exception is a store
+// whose applied index has fallen below `fresh_at`, as can happen while a damaged store is replaced.
 raft::ReadLevel Cache::level_for(const Access& access) const {
   const bool is_fresh = access.fresh_at && store_.applied() >= *access.fresh_at;
   return is_fresh ? raft::ReadLevel::stale : access.level;
@@ -270,8 +270,10 @@ Cache::Awaitable<> Cache::poll(Lookup& lookup, Job& job, const Poll& poll) {
   // the client saw the key change at index 90 (`poll.after`), but the backup had only its change at
   // 50. The restored cluster's first log index, `founded_at`, is above both.
   //
-  // Cluster version 1 does not record `founded_at`. If the log has passed index 2^50, use 2^50 as a
-  // lower bound for it, because only a restore or recovery makes the index jump that far.
+  // Cluster version 1 does not record `founded_at`, so `skipped` estimates it. A restore or
+  // recovery normally moves the log index to the time in microseconds since 1970, which exceeds
+  // 2^50. Ordinary writes never get that far. So once the applied index has reached 2^50,
+  // that number is a lower bound for `founded_at`.
   const State state = store_.state();
   const Index skipped{state.applied.value >> 50 != 0 ? std::uint64_t{1} << 50 : 0};
   const bool may_be_lost =
@@ -362,8 +364,9 @@ void Cache::count_lookup(const Bytes& key, const std::optional<Item>& item) {
   if (item && item->expires != LogTime{}) read_marks_.add(key, item->expires);
 }
 
-// Marks the keys of a command's gets and touches as read, for the eviction policy. The state
-// machine does not record those reads while the data is far below its limit.
+// Tells the eviction policy which keys with a TTL a command has read through get or touch. This is
+// needed because the state machine does not record such reads while the cache is far below its size
+// limit.
 void Cache::count_reads(const Shape& shape, const Replies& replies, Index entry) {
   for (const auto& [at, key] : shape.reads) {
     if (replies[at].ttl.count() == 0 || unmarked_.size() >= unmarked_max) continue;
@@ -522,7 +525,8 @@ void Cache::admit_watcher(const Access& access, Index from) const {
 }
 
 // Whether the client got `index` from an earlier cluster at the same address. That is assumed if
-// this node has caught up with the leader and still has not applied `index`.
+// this node has caught up with the leader and still has not applied `index`. A `stale` read does
+// not wait to catch up, so the result is then false.
 //
 // The store and libraft each track an applied index. Both are checked, because either can be ahead:
 // an on-disk store advances first, but libraft also counts entries that never reach the store.

@@ -14,7 +14,8 @@ namespace kv {
 /// A body, reply or buffer of up to this size is exempt from the server-wide memory limits.
 inline constexpr std::size_t small_bytes_max = std::size_t{16} << 10;
 
-/// Resource limits for each client and for the whole server. Timeouts are checked every `sweep`.
+/// Resource limits for each client and for the whole server. The field `sweep` is the interval at
+/// which timeouts are checked.
 struct HttpLimits {
   ReadLimits read;
   /// The limit on request body bytes held by all connections together; see has_room_for_body().
@@ -46,12 +47,14 @@ struct HttpLimits {
   /// A request body must arrive at an average of `bytes_per_second_min` or more in every period of
   /// this length.
   raft::Duration body_grace = std::chrono::seconds(5);
-  /// Sets the quota of reply bytes that a client must read to count as making progress: this
-  /// period's worth of `bytes_per_second_min`, by default 10 KiB.
+  /// The period for detecting clients that read replies too slowly. A client's quota, the bytes
+  /// that it must read to count as making progress, is `write_grace` * `bytes_per_second_min`,
+  /// by default 10 KiB.
   raft::Duration write_grace = std::chrono::seconds(10);
-  /// How many periods of `write_grace` a client may take to read its quota of reply bytes. Several
-  /// are allowed, because the kernel reports sent bytes only in steps of 150 kB or more. While
-  /// unsent replies exceed `crowded_bytes`, only one period is allowed.
+  /// How many periods of `write_grace` a client may take to read its quota. Several are allowed,
+  /// because a client that reads steadily can appear stalled: the kernel reports sent bytes only in
+  /// steps of 150 kB or more. While unsent replies exceed `crowded_bytes`, only one period is
+  /// allowed.
   int write_periods = 3;
   std::uint64_t bytes_per_second_min = 1024;
   /// The idle timeout of a connection. It must exceed that of load balancers, usually one minute.

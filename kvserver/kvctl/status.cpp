@@ -126,8 +126,8 @@ void add_warnings(const json::value& status, Health& health) {
   if (!expiry.empty()) health.warnings.push_back("node " + id + ": " + expiry);
 }
 
-// Returns the ids of the members whose snapshot has failed. Only the leader reports these failures,
-// so its status is used even if the leader is not ready, for example because its disk is full.
+// Returns the ids of the members to which the leader has failed to send a snapshot. Only the leader
+// reports this, so its report is used even if it fails its readiness check (say, on a full disk).
 std::set<std::string> failed_snapshots(const std::vector<Probe>& probes) {
   std::set<std::string> ids;
   for (const Probe& each : probes) {

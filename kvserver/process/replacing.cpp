@@ -259,8 +259,9 @@ Failure prepare_replacement(Options& options, Contacts& contacts, const raft::Lo
     refusal.text = node + " is not replaced, and its files stay in place: " + refusal.text;
     return refusal;
   }
-  // Rejoin as a learner only if the node was meant to stay one. The cluster also lists a joining
-  // voter as a learner until it has caught up, so check the role in this node's own log too.
+  // Rejoin as a learner only if the node was meant to stay one. `role`, which the cluster reports,
+  // is also `learner` for a future voter that is still catching up. `logged_role`, from this node's
+  // own log, counts such a node as a voter.
   options.joins_as_learner = role == raft::Role::learner && logged_role != raft::Role::voter;
   log.warning("replacing " + node +
               ": the cluster has removed the former member; it returns as a " +

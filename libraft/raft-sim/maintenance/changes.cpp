@@ -95,8 +95,8 @@ class MemberChanger {
 
   Writes writes_taken() {
     if (!takes(Writes::that_free_space, 2 * stage_.patience())) return Writes::none;
-    // Writes::all requires a successful write, and also a quorum of responsive voters with free
-    // disk space. The write alone may succeed only because the leader assumes that an unresponsive
+    // Report Writes::all only if a write succeeds and a quorum of responsive voters has free disk
+    // space. A successful write is not enough, because the leader assumes that an unresponsive
     // voter has space. Once that voter is removed, the leader may rightly refuse to add data.
     const auto offers_room = [&](NodeId id) { return faults_.answers_with_room(id); };
     return writes(Writes::all) && core::has_quorum(stage_.members(), offers_room)
@@ -132,7 +132,8 @@ class MemberChanger {
     const std::string what =
         " after a change of the members " + from + " to " + newest_members() + faults_.describe();
     stage_.require(is_excused || has_sound_member(), "V37", "no state is sound" + what);
-    // A leader that gives up its vote may leave behind voters that cannot reach each other.
+    // Writes may stop if the change removed or demoted the leader, and too many of the remaining
+    // voters are cut off to form a quorum.
     const auto is_connected = [&](NodeId id) { return std::ranges::count(cut_off, id) == 0; };
     const bool is_partitioned =
         !stage_.members().is_voter(leader) && !core::has_quorum(stage_.members(), is_connected);

@@ -159,7 +159,7 @@ bool LastingFaults::is_silent(NodeId id) const {
   const auto found = struck_.find(id);
   if (found == struck_.end()) return false;
   // An `undialable` node accepts no connections, so it is silent unless it has dialled the leader.
-  // A node does not dial a leader that is missing from the node's copy of the membership.
+  // It may never do so, because it dials the leader only if its own membership lists the leader.
   if (found->second.kind == Kind::undialable) return !is_connected_with_leader(id);
   return found->second.kind <= Kind::full;
 }
@@ -167,8 +167,9 @@ bool LastingFaults::is_silent(NodeId id) const {
 bool LastingFaults::answers_with_room(NodeId id) const {
   const NodeId leader = stage_.leader();
   if (!leader || !world_.works(id) || is_silent(id)) return false;
-  // A new member may be silent without any fault: for a while it ignores a newly elected leader
-  // that is not in its log yet, and stays in the old term.
+  // Treat a node whose term is behind the leader's as silent. This can happen without a fault: for
+  // a while, a new member ignores a newly elected leader that is not yet in its copy of the
+  // membership.
   if (world_.replica(id)->core().term() < world_.replica(leader)->core().term()) return false;
   return has_room(id) && world_.node(id).disk->faults().free_bytes() > no_room_for_snapshots;
 }

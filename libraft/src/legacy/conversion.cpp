@@ -1,4 +1,8 @@
-// In libraft's own records, only the replies cached in client sessions need conversion:
+// Converts the log, snapshots and store of a 0.1.0-preview data directory to the formats of 0.1.0.
+// The new files are built in temporary work folders, and then replace the old files.
+//
+// A snapshot holds libraft's metadata records besides the state machine's data. In these records,
+// only the replies cached in client sessions need conversion. The records have this layout:
 //
 // records of a snapshot := count:u32 ( key:bytes value:bytes )*
 // key of a session      := "session/" client
@@ -162,8 +166,9 @@ class Conversion {
   /// Converts the newest snapshot. Older ones are skipped, because the node removes them at
   /// startup.
   ///
-  /// If `converter_` is null, the snapshot is only verified, and may be missing. Whether a snapshot
-  /// is required depends on the store's applied index (`stored_`), which only a converter can read.
+  /// A missing snapshot is an error if the store's applied index (`stored_`) is before the start of
+  /// the log. Only a converter can read that index. So if `converter_` is null, a missing snapshot
+  /// is accepted, and an existing one is only verified.
   Result<void> convert_newest_snapshot(GroupId group, const RecoveredLog& log) {
     const storage::SnapshotFiles old_files(old_snapshots_, group);
     const bool is_needed = converter_ != nullptr && stored_ < log.base.last.index;

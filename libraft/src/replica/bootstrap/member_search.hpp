@@ -26,8 +26,8 @@ class MemberSearch {
   MemberSearch(const Founding& founding, const std::string& own_address);
 
   /// Sets the seed addresses through which this node joined before it restarted. The node dials
-  /// them until it hears from a leader. Without them, a node whose address changed before it
-  /// received the membership could not reconnect to the group.
+  /// them while it knows neither a leader nor a committed membership that includes it. If its
+  /// address has changed, this is its only way to reconnect: the members know only the old one.
   void joined_through(std::vector<std::string> seeds) { join_seeds_ = std::move(seeds); }
   /// Returns the address to dial now, if any. The owner calls this on each tick.
   std::optional<std::string> next(const core::Core& core, const Directories& connected,

@@ -75,9 +75,10 @@ Result<void> remove_files(storage::SnapshotFiles& files, Index applied) {
   return none ? Result<void>() : none.error();
 }
 
-/// Returns the first step of healing, which is normally to quarantine the state machine's store.
-/// Skips to the restore if the store is intact and is either empty or a copy from a peer
-/// (`is_replaced`). Quarantining such a store would overwrite the one quarantined earlier.
+/// Returns the first step of healing. Normally that is to quarantine the state machine's store
+/// (move its files aside). An intact store that is empty or copied from a peer (`is_replaced`) goes
+/// straight to the restore. An interrupted healing may already have quarantined the original store,
+/// and a second quarantine would overwrite it.
 Healing::Step first_step(const Machine& machine, const Result<void>& loaded, bool is_replaced) {
   const bool has_store = (machine.applied().last.index != Index{} && !is_replaced) ||
                          machine.damage() || (!loaded && loaded.code() == Errc::corrupt);

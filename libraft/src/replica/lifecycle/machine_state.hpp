@@ -113,10 +113,11 @@ struct Job {
   Tickets reads{};
   Index upto{};
   SnapshotInfo file{};
-  /// Whether this restore replaces a state that has diverged from the other replicas. If so, a
-  /// successful restore removes the marker file that flags the state as wrong (StateMark::differs).
-  /// For a durable state machine, the job also writes the marker StateMark::replaced before it
-  /// restores, to record that the original state is being overwritten.
+  /// Whether this restore replaces a state that has diverged from the other replicas. If so, the
+  /// job updates two marker files:
+  /// - Before restoring a durable state machine, it writes StateMark::replaced, which records that
+  ///   the original state is being overwritten.
+  /// - After a successful restore, it removes StateMark::differs, which flags the state as wrong.
   bool unmarks = false;
 };
 

@@ -31,8 +31,8 @@ class Conduct {
   void lets_in(const Hello& hello);
   void connected(const Hello& hello) { directories_[hello.node] = hello.instance; }
   void lost(NodeId peer) { directories_.erase(peer); }
-  /// Whether this node is the leader and the peer's instance id differs from the one in the
-  /// membership.
+  /// Whether this node, as the leader, must ignore `peer` for running on another data directory:
+  /// the instance id in the peer's handshake differs from the one in the membership.
   bool must_ignore(GroupId group, NodeId peer) const;
   /// Delivers a message from a peer that must be ignored, and checks that nothing changes (M11).
   void ignores(GroupId group, NodeId peer, const std::string& what,
@@ -81,7 +81,7 @@ class Conduct {
   std::map<GroupId, Group> groups_;
   std::map<NodeId, InstanceId> directories_;  ///< The instance id of each connected peer.
   std::set<NodeId> peers_;
-  std::set<NodeId> leaders_;  ///< The leaders that were known when `peers_` was set.
+  std::set<NodeId> leaders_;  ///< Each group's leader, as this node saw it at sets_peers().
   /// The kinds of message that the node has sent while handling the current incoming message or
   /// group restart. Nullopt at other times.
   std::optional<std::set<std::size_t>> answers_;

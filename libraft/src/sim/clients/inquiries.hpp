@@ -25,12 +25,13 @@ class Inquiries {
 
   Inquiries(World& world, Calls& calls, GroupId group);
 
-  /// Makes calls at random times, and when a replica enters a Phase, until stop() is called.
+  /// Makes API calls until stop() is called: at random times, and when a replica enters a transient
+  /// state (a Phase) such as joining or campaigning.
   void start();
   void stop() { has_stopped_ = true; }
 
   void read_stale(NodeId node);  ///< R8: a stale read sees entries committed before a restart.
-  void back_up(NodeId node);     ///< A3: the backup is intact and recent enough.
+  void back_up(NodeId node);     ///< A3: a backup is intact and as fresh as a linearizable read.
   /// Requests a comparison of the replicas' states. Checks A4: the result must come from a
   /// comparison that began after the request.
   void compare(NodeId node);

@@ -47,8 +47,9 @@ struct Store {
   /// The last crash only killed the process, and the store has not been opened since.
   bool was_killed = false;
   /// All commits by applied index; index 0 is the empty store. Commits lost in a power cut stay in
-  /// this map because they can reappear. For example, the store overwrites a lost commit's log
-  /// record, and the next power cut undoes that write.
+  /// this map because they can reappear. For example, a lost commit's record may remain in the
+  /// store's log file. If the store overwrites it, a second power cut can undo that write and bring
+  /// the commit back.
   std::map<Index, Commit> commits;
   Index inherited;  ///< The store's applied index when it was last opened.
   Index promised;   ///< The highest durable_index() so far.
@@ -59,10 +60,11 @@ struct Store {
 
 /// Wraps a user's durable state machine, and checks its store after simulated crashes.
 ///
-/// Two kinds of test run on a second instance of the state machine:
-/// - A power cut during a call, because a simulated node can crash only between calls. The second
-///   instance opens the files that the cut would leave.
-/// - A full disk, because that may stop a store permanently.
+/// Two faults are tested on a second instance of the state machine, with a copy of the files:
+/// - A power cut in the middle of a call. The simulated node itself can crash only between calls,
+///   so the second instance opens the files that such a cut would leave.
+/// - A full disk. It may stop a store permanently, so the node's own store is not used for this
+///   test.
 class StoredMachine final : public DurableStateMachine {
  public:
   /// `observed` must wrap a DurableStateMachine that keeps its files in `store.folder`.

@@ -44,7 +44,7 @@ void World::judge_failure(Node& node, GroupId group) {
   }
 }
 
-/// Checks that a node fails to start only because of an injected fault, and with a matching error.
+/// If the node has failed to start, checks that an injected fault explains the error.
 void World::judge_start(Node& node, const Result<void>& started) {
   if (!started) {
     node.failures.emplace(GroupId{}, started.error());
@@ -108,8 +108,8 @@ void World::refused(NodeId host, const Hello& guest, const Refused& why) {
   // its data. A peer that is refused for another reason may not even be in `nodes_`.
   if (why.reason != Refusal::rolled_back) return;
   const Node& other = *nodes_.at(guest.node);
-  // The refusal is valid if the peer has stopped or restarted since it sent this handshake: a
-  // handshake from an old process may arrive after one from a newer process.
+  // The refusal is valid if the peer has stopped or restarted since it sent this handshake. If the
+  // handshake arrives after one from a newer process, its lower boot number looks like a rollback.
   const bool is_late = !other.process || other.process->identity()->boot != guest.boot ||
                        other.instance != guest.instance;
   if (!other.is_lost && !is_late)
