@@ -30,8 +30,10 @@ struct Position {
 class Backend {
  public:
   /// The result of an asynchronous call. An error's `detail` is empty unless it adds information to
-  /// the error code. Reads do not use Task: they report errors by throwing a Refusal exception,
-  /// because a failed read changes nothing that the caller would need to examine.
+  /// the error code.
+  ///
+  /// Errors are returned so that the caller can work out whether a failed call may have taken
+  /// effect. Reads have no effect, so they throw a Refusal instead of using Task.
   template <class T = void>
   using Task = boost::asio::awaitable<raft::Result<T>>;
 
@@ -46,9 +48,9 @@ class Backend {
   /// and client writes.
   virtual boost::asio::thread_pool& readers() = 0;
 
-  /// Whether pipelined writes take effect in the order in which they were proposed. A leader that
-  /// runs an older release may refuse one write and accept the next, so that the retry of the first
-  /// takes effect last.
+  /// Whether pipelined writes are sure to take effect in the order in which they were proposed.
+  /// False while the cluster version lacks Feature::ordered_writes. The leader may then refuse
+  /// write A but accept the later write B, so that the retry of A takes effect after B.
   virtual bool keeps_order() { return has(store().state().version, Feature::ordered_writes); }
   /// Returns this node's view of the cluster, which may be a few milliseconds old. It is called for
   /// every reply, so it must be cheap.

@@ -80,8 +80,9 @@ asio::awaitable<std::optional<raft::Founding>> Joining::decide() {
   const bool asks_again = identity.joining && !options_.join.empty();
   if (identity.cluster && !asks_again) co_return resume(identity);
   if (!options_.restore.empty()) {
-    // A cluster restored from a backup derives its first log index from the wall clock, rounded up.
-    // Wait for one rounding interval, so that the index differs from that of any earlier restore.
+    // Wait about a second, so that two restores in quick succession start at different log indexes.
+    // A restored log starts at the wall-clock time in microseconds, rounded up to a multiple of
+    // `skipped_indexes_min`.
     asio::steady_timer pause(node_.executor(),
                              std::chrono::microseconds(raft::skipped_indexes_min));
     co_await pause.async_wait(asio::as_tuple(asio::deferred));
@@ -170,10 +171,12 @@ raft::Founding Joining::resume(const raft::NodeIdentity& identity) {
   return founding;
 }
 
-// Stores `group`, and detects a misconfiguration in which the nodes in --members each bootstrapped
-// a separate single-node cluster. A cluster can also shrink to one node legitimately, so a sole
-// member compares its cluster id with those of the other listed nodes. On a mismatch this node
-// exits. The check runs only at startup, so nodes that are already serving keep running.
+// Stores `group`, and checks that the nodes in --members have not each bootstrapped a separate
+// single-node cluster by mistake.
+//
+// If this node is its cluster's only member, it asks the other listed nodes for their cluster ids,
+// and exits if one differs from its own. Being alone is not proof enough, because a cluster can
+// shrink to one node. The check runs only at startup, so nodes already serving keep running.
 void Joining::attach(const raft::Group& group) {
   group_ = &group;
   if (is_founding_ || options_.members.empty()) return;
@@ -221,12 +224,12 @@ asio::awaitable<void> Joining::look_for_members(raft::NodeIdentity identity) {
     const bool is_alone = group_ != nullptr && is_only_member();
     const bool is_led = group_ != nullptr && group_->status().leader;
     if (target && target->cluster != identity.cluster) {
-      // The --join address leads to a different cluster. Exit if this node is the sole member of
-      // its own cluster, or still has no leader at `until`.
+      // The --join address leads to a different cluster. If this node is the sole member of its own
+      // cluster, exit at once. Otherwise exit only if it has no leader after `patience`.
       //
-      // The delay allows for a member that lost its disk and bootstrapped a new cluster by mistake.
-      // That member stops when this node connects to it, and the original cluster can then elect a
-      // leader.
+      // Waiting helps if the node at that address is a member that lost its disk and bootstrapped a
+      // new cluster by mistake. That member stops when this node connects to it, and the original
+      // cluster can then elect a leader.
       if (is_alone || (!is_led && std::chrono::steady_clock::now() > until)) {
         co_return refuse_other_cluster("--join", target->cluster);
       }
@@ -317,8 +320,9 @@ std::string Joining::advice(const raft::Error& failure) const {
   if (error == raft::Errc::id_taken) {
     const std::string scheme = options_.tls ? "https://" : "http://";
     const std::string node = raft::to_string(options_.node);
-    // If this node is configured to bootstrap, also advise --join. With its current flags, the node
-    // could create a second cluster once the old member with its id is removed.
+    // Advise removing the member that holds this node's id. If this node is configured to
+    // bootstrap, also advise --join. Without it, the node could create a second cluster after the
+    // removal.
     const bool lacks_join = is_founding_ || options_.bootstrap;
     const std::string where =
         lacks_join || options_.join.empty() ? "HOST:PORT" : to_string(options_.join.front());

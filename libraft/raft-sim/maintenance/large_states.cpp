@@ -81,7 +81,8 @@ class LargeCluster {
     }
   }
 
-  /// V40: a node joins, and as soon as it becomes a voter, the operator removes all other voters.
+  /// Checks V40: a cluster can move to a new node. As soon as that node becomes a voter, the
+  /// operator removes all other voters. The removal and a subsequent write must succeed.
   void move() {
     MembershipChange removal;
     removal.remove = stage_.members().voters();

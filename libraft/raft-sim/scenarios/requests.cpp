@@ -56,7 +56,8 @@ Stage::Outcome compare(Stage& stage, NodeId node) {
   return stage.await(pending, comparison_time_max(stage, state_bytes_max));
 }
 
-/// Returns the nodes on which a marker file flags the state machine's data as unconfirmed.
+/// Returns the nodes that have a storage::StateMark file. Such a file records, for example, that
+/// the node's state came from a peer's snapshot and no comparison has confirmed it yet.
 std::vector<NodeId> marked(const World& world) {
   std::vector<NodeId> ids = world.ids();
   std::erase_if(ids, [&](NodeId id) {
@@ -75,9 +76,9 @@ Stage::Outcome trust(Stage& stage, NodeId node, NodeId trusted) {
 
 }  // namespace
 
-// Checks the results and latency of writes. Only the quickest write must meet the latency limit,
-// because the others may wait for a follower to which the leader sends entries only once per tick
-// (GroupOptions::thrifty).
+// Checks the results and latency of writes. Only the quickest write must meet the latency limit.
+// With GroupOptions::thrifty, the leader sends entries to some followers only once per tick, and a
+// write that depends on such a follower takes longer.
 void writes(Stage& stage) {
   constexpr std::uint64_t count = 6;
   const NodeId node = stage.anyone();
@@ -262,9 +263,9 @@ void compares(Stage& stage) {
   stage.require(outcome.took <= comparison_time_max(stage, last.bytes), "V22",
                 "a comparison takes longer than its rate of hashing needs");
   std::erase_if(copies, [&](NodeId id) { return std::ranges::count(last.absent, id) > 0; });
-  // `copies` lists the compared nodes on which a marker file flags the state as unconfirmed. The
-  // comparison's result, `last.copies`, must list the same nodes. Skip this check if any node has
-  // had a disk error, which may leave a stale marker file.
+  // `last.copies` reports the nodes whose state came from a peer's snapshot and is not yet
+  // confirmed by a comparison. It must match `copies`, the compared nodes that have a marker file.
+  // Skip this check if any node has had a disk error, which may leave a stale marker file.
   const bool are_marks_true = std::ranges::none_of(stage.world.ids(), [&](NodeId id) {
     return stage.world.node(id).process->disk_error().has_value();
   });

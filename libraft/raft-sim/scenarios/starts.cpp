@@ -20,8 +20,8 @@ namespace {
 using std::chrono::milliseconds;
 using std::chrono::seconds;
 
-/// The time allowed for a member to connect to each node in its membership, and for that node to
-/// learn of the member's cluster. After this time, the node must not bootstrap another cluster.
+/// Once node A lists node B as a member, A has this long to connect to B and tell it of A's
+/// cluster. After that, B must not take part in bootstrapping another cluster.
 constexpr Duration reached_within = seconds(3);
 /// The longest time assumed between a node sending a reply, such as its consent to a bootstrap, and
 /// the receiver acting on it.

@@ -87,9 +87,9 @@ class Folder {
   /// O_TMPFILE file may be linked into the folder later.
   std::deque<std::shared_ptr<File>> unnamed_;
   Names synced_names_;
-  /// If the folder was created from the image of a killed process: the contents to which a power
-  /// cut reverts if it undoes that process's unsynced creations, renames and removals. Cleared by
-  /// the first sync.
+  /// The folder's contents after a power cut that undoes a killed process's unsynced creations,
+  /// renames and removals. Set only if the folder was created from an after_kill() image. Cleared
+  /// once the directory entries are synced.
   std::optional<Items> inherited_;
   std::uint64_t syncs_ = 0;
   /// Counts the syncs and renames during a call of after_power_cut_in(). Nullopt outside that call.

@@ -13,8 +13,8 @@ constexpr std::size_t settled_page_bytes = 4096;
 constexpr std::size_t sector_bytes = 512;
 
 /// Zeroes random sectors of an append, because a disk writes sectors in any order. The first sector
-/// is kept because it may hold earlier data. The last sector is kept because the file's new size
-/// implies that it was written.
+/// is kept because it may hold earlier data. The last sector is kept to model a file system that
+/// records the new size only after writing that sector. torn() models one that records it earlier.
 void make_holes(Bytes& file, std::size_t from, core::Random& random) {
   for (std::size_t at = (from / sector_bytes + 1) * sector_bytes; at + sector_bytes < file.size();
        at += sector_bytes) {

@@ -20,8 +20,8 @@ Instant Sleep::now() {
   return now;
 }
 
-/// Whether the leader may put the group to sleep. Each responsive peer must have the whole log and
-/// send node-level heartbeats.
+/// Whether the leader may put the group to sleep. Each responsive peer must have the whole log. Its
+/// node must also be sending the heartbeats that all groups share, which continue during sleep.
 ///
 /// An unresponsive peer normally does not prevent sleep, because it wakes the group when it
 /// returns. It does prevent sleep in three cases: it is connected but lacks committed entries; it
@@ -101,9 +101,11 @@ void Sleep::sleep_if_idle() {
     }
     return;
   }
-  // Stay awake for two election timeouts after the log grows or a peer applies an entry; either
-  // event changes the sum `work`. A peer keeps reporting its apply backlog for that long. A leader
-  // that slept sooner would keep the outdated report until it woke up.
+  // Stay awake for two election timeouts after the last activity. For that long, a peer may still
+  // report an apply backlog that it has already cleared. A leader that slept sooner would believe
+  // in that backlog until it woke up.
+  //
+  // `work` detects activity: it changes when the log grows or a peer applies an entry.
   std::uint64_t work = core_.log().last_index().value;
   for (const auto& [id, peer] : core_.leader_state()->peers) work += peer.health.applied.value;
   if (std::exchange(work_when_busy_, work) != work) busy_at_ = now;
@@ -141,8 +143,8 @@ void Sleep::wake_up(NodeId by) {
   context_.wake();
 }
 
-/// Sends a WakeRequest to each peer in `to_wake_`. A failed replica does this too, because sleeping
-/// peers would never notice its failure.
+/// Sends a WakeRequest to each peer in `to_wake_`. It does so even if this replica has failed,
+/// because sleeping peers would never notice the failure.
 void Sleep::wake_peers() {
   for (const NodeId peer : std::exchange(to_wake_, {})) {
     if (!has(context_.ports.transport.version_with(peer), Feature::sleep)) continue;

@@ -9,16 +9,18 @@
 
 namespace raft::replica {
 
-/// Divides disk space among the logs of a node's groups. Their joint budget is (used + spare) / 2,
-/// where `used` is their total size and `spare` is what can be written before the disk runs low. If
-/// they exceed the budget, each log is limited to an equal share of it. Example: with two logs, 6
-/// GB used and 2 GB spare, the budget is 4 GB and each share is 2 GB.
+/// Divides disk space among the logs of a node's groups. Together, the logs may fill half of the
+/// space available to them. If they exceed this budget, each log is limited to an equal share.
+///
+/// Example: two logs total 6 GB, and 2 GB more can be written before the disk runs low. So 8 GB are
+/// available, the budget is 4 GB, and each share is 2 GB.
 class DiskShare {
  public:
   DiskShare(const Storage& storage, Driver& driver) : storage_(storage), driver_(driver) {}
 
-  /// Records the log's current size, and releases begin_write()'s reservation a second after its
-  /// snapshot or flush has ended. `is_writing` is true while that write runs. Call it periodically.
+  /// Records the log's current size. Call it periodically, with `is_writing` set while a snapshot
+  /// or flush runs. One second after the write ends, it releases the space reserved by
+  /// begin_write().
   void update(std::uint64_t log_bytes, bool is_writing, Instant now);
   /// Returns the size to which this group's log should be compacted, if the log exceeds its share
   /// of the node's disk space.
@@ -42,8 +44,8 @@ class DiskShare {
   Driver& driver_;
 
   Budget::Claim log_;
-  /// The disk space reserved for a snapshot or flush. It is held until Storage::space() reflects
-  /// the written bytes.
+  /// The disk space reserved for a snapshot or flush. It is held for one more second after the
+  /// write ends, to give Storage::space() time to reflect the written bytes.
   Budget::Claim write_;
   Instant written_at_{};
   /// The pause between early snapshots or flushes. It grows while they free too little space.

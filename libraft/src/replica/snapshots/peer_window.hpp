@@ -9,9 +9,9 @@
 namespace raft::replica {
 
 /// Adapts the window size to chunk latency, as TCP Vegas does. The latency is the time from
-/// requesting a chunk to having written it. While it is at most 1.5 times the lowest latency seen,
-/// the window doubles in each round trip. Above 3 times the lowest, chunks are queueing on the link
-/// or at a disk, and the window halves.
+/// requesting a chunk to having written it. Over one round trip, the window:
+/// - doubles if the latency is at most 1.5 times the lowest seen;
+/// - halves if it is over 3 times the lowest, a sign that chunks queue on the link or at a disk.
 class PeerWindow {
  public:
   /// The minimum and maximum window size for one transfer.
@@ -29,8 +29,9 @@ class PeerWindow {
     if (2 * took <= 3 * quickest_) {
       bytes_ = std::min(std::max(bytes_, range.bytes_min) + chunk_bytes, range.bytes_max);
     } else if (took > 3 * quickest_) {
-      // Shrink gradually, by half a chunk per chunk received. Halving the window at once would
-      // pause this node's chunk requests, and the sender aborts a transfer whose requests stop.
+      // Shrink gradually, so that this node keeps requesting chunks. After a sudden halving, it
+      // could request nothing until half of the bytes in flight had arrived. The sender aborts a
+      // transfer whose requests stop.
       bytes_ -= std::min(bytes_, chunk_bytes / 2);
     }
   }

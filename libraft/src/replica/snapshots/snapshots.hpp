@@ -15,8 +15,8 @@
 
 namespace raft::replica {
 
-/// The minimum interval between corruption checks of a snapshot file. A failed transfer triggers an
-/// earlier check if, since the last check, peers have read at least the file's size in bytes.
+/// The minimum interval between corruption checks of a snapshot file. Snapshots::transfer_failed()
+/// may check sooner.
 inline constexpr Duration verify_pause = std::chrono::minutes(1);
 
 /// Returns how many entries may follow a snapshot of size `snapshot_bytes` before the next snapshot
@@ -65,9 +65,10 @@ class Snapshots {
   void remove_old_files();
   /// Checks the newest snapshot file, at most once a minute, and replaces it if it is corrupt.
   void verify_newest();
-  /// Checks the newest snapshot for corruption after a failed transfer. The check normally runs at
-  /// most once a minute, but runs sooner if peers have read as many bytes as the file holds since
-  /// the last check.
+  /// Checks whether the newest snapshot file is corrupt, which could explain a failed transfer. To
+  /// limit disk reads, it checks only if one of these has happened since the last check:
+  /// - `verify_pause` has passed;
+  /// - transfers have read at least the file's size in bytes.
   void transfer_failed();
 
   /// Whether no snapshot is being written, sent or received, and none is waiting to be removed.

@@ -320,10 +320,10 @@ class Reducer {
   TrialResult failure_;       ///< The result of the last trial that failed.
   std::size_t attempts_ = 1;  ///< An example passes only if this many runs of it pass.
   std::size_t work_ = 0;
-  /// Commands that have no parent even when all commands are replayed. (A parent is the command
-  /// whose reply the client used to build another.) This happens if the state machine replies
-  /// differently in the replay than in the cluster. fails() normally drops a command whose parent
-  /// is missing, but keeps these.
+  /// A client may build a command from the reply to an earlier one, called its parent. fails()
+  /// drops a command if that reply no longer occurs, except for the commands in this set. Their
+  /// parent is missing even when all commands are replayed, because the state machine replies
+  /// differently in the replay than in the cluster.
   std::set<Index> orphans_;
   bool is_out_of_time_ = false;
 };

@@ -214,8 +214,9 @@ void add_slowness(const Profile& profile, Schedule& schedule) {
 }
 
 /// Schedules two restarts after the backup `action`, and then a rollback of the node's data
-/// directory to that backup. The restarts are needed because peers detect a rollback only if the
-/// node has started twice since the backup.
+/// directory to that backup. World::roll_back() requires the restarts, so that peers see the node's
+/// boot counter decrease. Example: backup at boot 5, restarts as 6 and 7, and after the rollback a
+/// start as 6 again.
 void add_rollback(Action action, Schedule& schedule) {
   for (const ActionKind kind : {ActionKind::restart, ActionKind::restart, ActionKind::roll_back}) {
     action.kind = kind;

@@ -108,7 +108,7 @@ class Page : public Counted {
   BytesView suffix(std::size_t at) const;
   BytesView value(std::size_t at) const;
   Page* child(std::size_t at) const;
-  /// Returns a cell's value or child, and leaves its key empty.
+  /// Returns the value or child of cell `at`. The returned Cell has an empty `key`.
   Cell content(std::size_t at) const;
 
   /// Starts to load the page into the processor's cache.
