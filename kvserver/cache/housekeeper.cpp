@@ -33,8 +33,8 @@ constexpr raft::Duration marks_interval = std::chrono::milliseconds(25);
 
 // The store's files are worth rewriting only if the data has shrunk by at least this many bytes.
 constexpr std::uint64_t dead_bytes_min = std::uint64_t{4} << 20;
-// If libraft reports a shortage while this much disk space is free, the node lacks file descriptors
-// rather than space.
+// Status::shortage means a lack of either disk space or file descriptors. With this many bytes
+// free, disk space is assumed not to be the cause.
 constexpr std::uint64_t ample_bytes = std::uint64_t{1} << 30;
 // While the data is still shrinking, rewriting the store's files is delayed for this many calls of
 // DeadSpace::look().
@@ -155,14 +155,15 @@ asio::awaitable<void> Housekeeper::tick() {
     const std::uint32_t version = has(state.version, Feature::present_limit)
                                       ? state.version
                                       : backend_.status().membership.membership->version.machine;
-    // A new leader keeps the current data size limit until it has applied the log up to `awaited`.
-    // Before that, the store's data size is stale, and limit_for() uses that size to choose between
-    // the default limits of cluster versions 1 and 2. An explicit limit needs no wait.
+    // The default size limit depends on how much data is stored: an upgraded cluster keeps its old,
+    // higher default until the data fits the new one. A new leader knows the data size only after
+    // applying the log up to `awaited`, so it leaves the limit unchanged until then. A limit set by
+    // the user (former_bytes_max == 0) applies at once.
     const bool must_wait = awaited && cache_.limits().former_bytes_max != 0;
     const std::uint64_t limit = must_wait ? state.limit : cache_.limits().limit_for(state, version);
     auto command = next_tick(state, store.now(), limit);
-    // A new leader proposes one empty command to bring the store's clock up to the log time. The
-    // store's clock may be behind, because it does not advance while the node is down.
+    // A new leader proposes one empty command, whose timestamp updates the clock by which the store
+    // expires keys. That clock may be behind, because it stands still while the node is down.
     if (!command && is_new_leader && state.expiring != 0) command = encode(Command{});
     if (!command) continue;
     const auto begun = std::chrono::steady_clock::now();
@@ -175,9 +176,9 @@ asio::awaitable<void> Housekeeper::tick() {
 // is near its size limit. Otherwise reads accumulate in `marks`, which is cleared when full. A lost
 // proposal only makes the policy underestimate the use of some keys.
 //
-// To avoid slowing client reads, the loop pauses after each proposal for about 19 times the
-// proposal's latency, or 59 times if more commands are waiting. The pause stays between
-// `marks_interval` and `pause_max`.
+// To avoid slowing client reads, the loop pauses so that a proposal is in flight for about 1/20 of
+// the time, or 1/60 while more commands are waiting. Each pause lasts between `marks_interval` and
+// `pause_max`.
 asio::awaitable<void> Housekeeper::propose_marks() {
   ReadMarks& marks = cache_.read_marks();
   raft::ProposeOptions options(proposal_deadline);
@@ -215,8 +216,9 @@ asio::awaitable<void> Housekeeper::reclaim_space() {
   }
 }
 
-// Returns unused heap memory to the OS. Repacking the store's records takes at most a tenth of this
-// thread's time. trim_heap() runs on a worker thread.
+// Returns unused heap memory to the OS. Moves the store's records to defragment the heap
+// (repacking), using about a tenth of this thread's time. A worker thread releases the free pages
+// (trimming).
 asio::awaitable<void> Housekeeper::reclaim_memory() {
   // An on-disk store needs no repacking or trimming, because its memory caches have a fixed size.
   if (backend_.store().machine().may_block()) co_return;
@@ -249,9 +251,9 @@ asio::awaitable<void> Housekeeper::watch_contact() {
   }
 }
 
-// Whether the store's files should be rewritten because disk space is low. An on-disk store
-// (may_block()) can always be rewritten. An in-memory store has to write a full snapshot, so it
-// needs more than twice `live_bytes` of free space.
+// Whether the store's files should be rewritten because disk space is low. An in-memory store does
+// that by writing a full snapshot, so more than twice `live_bytes` must be free. An on-disk store,
+// for which may_block() is true, has no such requirement.
 bool Housekeeper::needs_space(std::uint64_t live_bytes) const {
   const std::uint64_t free = backend_.free_bytes().value_or(ample_bytes);
   if (free >= ample_bytes || !backend_.status().shortage) return false;

@@ -17,7 +17,7 @@
 
 namespace kv {
 
-/// Called on any thread.
+/// Receives the HTTP server's log messages. May be called on any thread.
 using HttpLog = std::function<void(raft::LogLevel, const std::string&)>;
 
 /// Immutable settings shared by all connections of a server.
@@ -29,8 +29,8 @@ struct HttpSetup {
   HttpLog log;
 };
 
-/// State shared by the connections of one I/O thread. Only that thread uses it, and it outlives
-/// those connections.
+/// State shared by the connections of one I/O thread. This object outlives the connections, and is
+/// used only on that thread.
 struct HttpShared {
   using Clock = std::chrono::steady_clock;
 

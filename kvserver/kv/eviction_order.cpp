@@ -1,12 +1,17 @@
-// The eviction order is stored in the ordered map as these records (map key -> value):
+// Chooses which keys to evict. Keys wait in two LRU queues: `probation` for new keys, and `proven`
+// for reused ones. The state is stored in the ordered map as these records (map key -> value):
 //
-// record := "q" place key -> expires:u64     a key in a queue
-//         | "e" deadline key -> (place cost:u32?)?
-//                                            as in records.cpp; has `place` if the key is queued,
-//                                            and `cost` if it was queued in version 3 or later
-//         | "g" bucket:u64 -> ghost:u32*     hashes of evicted keys, oldest first; bit 0: the queue
-//         | "h" -> key                       the last "e" key that sweep() has passed
-// place  := queue:u8 used:u64                the index of the entry that used the key last
+// "q" place key -> expires:u64
+//     A key in a queue.
+// "e" deadline key -> (place cost:u32?)?
+//     A key's expiry record (see records.cpp). `place` is present if the key is queued. `cost`, the
+//     item's size in bytes, is present if the key was queued in cluster version 3 or later.
+// "g" bucket:u64 -> ghost:u32*
+//     Hashes of evicted keys, oldest first. Bit 0 of a hash names the queue that evicted the key.
+// "h" -> key
+//     The cursor of sweep(): the map key of the last "e" record that it has visited.
+//
+// place := queue:u8 used:u64, where `used` is the index of the last log entry that used the key.
 //
 // `used` is big-endian, so that a queue sorts by it; other numbers are little-endian.
 #include "kvserver/kv/eviction_order.hpp"
@@ -27,8 +32,8 @@ constexpr BytesView queue_prefix = "q";
 constexpr BytesView ghost_prefix = "g";
 constexpr BytesView sweep_key = "h";
 constexpr std::size_t place_bytes = 9;
-// The size in bytes assumed for a key that was queued in cluster version 2, which did not store
-// sizes. It is close to the minimum size of a key.
+// The size in bytes assumed for an item that was queued in cluster version 2, which did not store
+// sizes. A tiny item costs about this much, including its fixed overhead (State::cost_of()).
 constexpr std::uint64_t unknown_cost = 256;
 
 constexpr std::size_t heads_read_ahead = 4;
@@ -42,18 +47,20 @@ constexpr std::size_t swept_max = 1024;
 constexpr std::uint64_t keys_per_bucket = 80;
 constexpr std::size_t ghosts_per_bucket = 24;
 
-// `patience` balances the two eviction queues: `probation` for new keys, and `proven` for reused
-// ones. At 2, a key may stay idle twice as long in `proven` as in `probation`; at 1, eviction is
-// plain LRU. The value ranges from 0.5 to 16, with 32 fractional bits. When an evicted key is
-// written again, `patience` changes by at most patience * patience_step / (number of keys).
+// `patience` is how many times longer a key may stay idle in the `proven` queue (reused keys) than
+// in the `probation` queue (new keys). A value of 1 gives plain LRU. It is a fixed-point number
+// with 32 fractional bits, between 0.5 and 16. enter_new() adapts it to the workload; a larger
+// `patience_step` makes it adapt faster.
 constexpr std::uint64_t patience_min = std::uint64_t{1} << 31;
 constexpr std::uint64_t patience_max = 32 * patience_min;
 constexpr std::uint64_t patience_step = 64;
 
-// Thresholds for detecting a scan, which is a burst of new keys that are rarely reused. The burst
-// must reach 1/8 of all keys, and fewer than 1/8 of the new keys may be reused. During a scan, keys
-// are evicted from `probation` rather than `proven`, as long as `probation` holds over 1/10 of all
-// keys. All three fractions weight each key by weight_of().
+// A scan is a burst of new keys that are rarely reused. To keep it from displacing reused keys,
+// eviction prefers the `probation` queue while all of these hold:
+// - The burst exceeds 1/8 of all keys (`scan_share`).
+// - Fewer than 1 in 8 of the new keys are reused (`new_keys_per_reuse`).
+// - `probation` holds over 1/10 of all keys (`probation_share_min`).
+// Each key counts with its weight_of().
 constexpr std::uint64_t scan_share = 8;
 constexpr std::uint64_t new_keys_per_reuse = 8;
 constexpr std::uint64_t probation_share_min = 10;
@@ -68,8 +75,8 @@ Bytes queue_key(BytesView place, BytesView key) {
   return Bytes(queue_prefix).append(place).append(key);
 }
 
-// Identifies an evicted key. `record` is the map key of its hash bucket, and `fingerprint` is the
-// hash stored in that bucket.
+// Remembers an evicted key by a hash, `fingerprint`. Fingerprints are grouped in buckets, and
+// `record` is the key under which the ordered map stores this one's bucket.
 struct Ghost {
   Bytes record;
   std::uint32_t fingerprint;  // Bit 0 is reserved for the id of the queue that evicted the key.
@@ -149,9 +156,9 @@ Bytes EvictionOrder::enter_new(const Deadline& key, std::uint64_t cost) {
   // This key was evicted recently and is being written again. Make the queue that evicted it keep
   // keys longer: a higher `patience` favours `proven`, and a lower one favours `probation`.
   //
-  // The step is larger if that queue made a smaller share of the recent evictions. With this
-  // weighting, `patience` settles where keys evicted from either queue are equally likely to be
-  // written again.
+  // A queue that evicts more keys also sees more of them return. To cancel that bias, scale the
+  // step by the other queue's share of the recent evictions. `patience` then settles where keys
+  // evicted from either queue are equally likely to return.
   const std::uint64_t step = order.patience * (ghost->of_other_queue + 1) / (ghost->all + 1) /
                              std::max<std::uint64_t>(state_.expiring / patience_step, 4);
   if (ghost->lost_by == proven) {
@@ -277,9 +284,9 @@ std::optional<EvictionOrder::Candidate> EvictionOrder::Candidates::next() {
   return std::move(head.candidate);
 }
 
-// Returns the next evictable key that is in neither eviction queue. Such a key was written while
-// queuing was off (see is_kept()). One pass finds them all, because every evictable key written
-// since then has entered a queue.
+// Returns the next evictable key that is in neither eviction queue, because it was written while
+// queuing was off (see is_kept()). One pass over the expiry records finds all such keys: while
+// queuing is on, writes create no more of them.
 std::optional<EvictionOrder::Candidate> EvictionOrder::Candidates::sweep() {
   Bytes after = deadline_key(earliest_, {});
   if (order_.state_.order.sweep == OrderState::under_way) {

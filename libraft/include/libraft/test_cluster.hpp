@@ -36,11 +36,12 @@ class WaitTimeout : public TestFailure {
 
 struct LIBRAFT_STD_ABI TestOptions {
   std::uint64_t nodes = 3;  ///< The number of initial nodes. Node ids start at 1.
-  /// The options of every node. TestCluster overwrites the fields `group` and `founding`. If
-  /// `retention` has its default value, TestCluster also sets `retention.trailing_entries` to 0, so
-  /// that a snapshot compacts the log. A test that changes `retention` to take snapshots sooner
-  /// should set that field to 0 itself. Otherwise the log keeps old entries, and a lagging node may
-  /// catch up without a snapshot.
+  /// The options of every node. TestCluster overwrites the fields `group` and `founding`.
+  ///
+  /// If `retention` is left at its default, TestCluster sets `retention.trailing_entries` to 0, so
+  /// that a snapshot compacts the log. A test that changes `retention` should set
+  /// `trailing_entries` to 0 itself if lagging nodes are to catch up from a snapshot rather than
+  /// from the log.
   GroupOptions group{};
   /// The timeout of calls that set no deadline, as in ServerOptions.
   Duration patience = ServerOptions{}.patience;
@@ -50,7 +51,8 @@ struct LIBRAFT_STD_ABI TestOptions {
   bool shows_packets = false;
   /// Receives a picture of the run as SVG, when the cluster is destroyed.
   std::ostream* timeline = nullptr;
-  /// The initial nodes run Subject::earlier_machine, or earlier_durable_machine, until upgrade().
+  /// For upgrade tests: each initial node runs the application's earlier release
+  /// (Subject::earlier_machine or earlier_durable_machine) until TestCluster::upgrade().
   bool starts_earlier = false;
 };
 
@@ -60,8 +62,9 @@ struct RandomFaults {
   bool crashes = true;  ///< Kills and power cuts, each with a restart.
   bool pauses = true;
   bool slow_disks = true;
-  /// Makes nodes take snapshots and compact their logs. If any other fault above is enabled, this
-  /// applies to only half of the seeds. Disable it in a test that reads the whole log.
+  /// Makes nodes take snapshots and compact their logs. Compaction can hide bugs that other faults
+  /// expose, so only half of the seeds take these snapshots if another fault is enabled. Set this
+  /// to false in a test that reads the whole log.
   bool snapshots = true;
 };
 
@@ -90,7 +93,7 @@ class TestCluster {
   /// it throws in two cases:
   /// - An invariant was violated, and no TestCluster function has thrown the violation yet. A throw
   ///   from a Server call does not count, since the test may have caught it as an ordinary error.
-  /// - The test has not waited since it last spawned a task.
+  /// - A task from spawn() has never run, because the test did not wait after spawning it.
   ~TestCluster() noexcept(false);  // NOLINT(bugprone-exception-escape): it reports failures.
   TestCluster(const TestCluster&) = delete;
   TestCluster& operator=(const TestCluster&) = delete;
@@ -159,11 +162,12 @@ class TestCluster {
   /// Starts a new node, which joins the cluster and becomes a voter once it has caught up. If
   /// `founding` is wait_to_be_added(), the node instead waits for a Server::add_member() call.
   NodeId add_node(Founding founding = {});
-  /// Restarts an initial node with the new release. Needs TestOptions::starts_earlier.
+  /// Restarts a node that runs the application's earlier release (see TestOptions::starts_earlier)
+  /// with the current one: Subject::machine or durable_machine.
   void upgrade(NodeId id);
-  /// Waits until the node has taken a snapshot, or flushed its store, and has compacted its log.
-  /// If the node has just started, first waits until it has applied an entry. Returns earlier if
-  /// the node goes down meanwhile.
+  /// Makes the node take a snapshot, or flush its store, and waits until it has compacted its log.
+  /// If the node has just started, first waits until it has applied an entry. Returns early if the
+  /// node goes down meanwhile.
   void take_snapshot(NodeId id);
   /// From now on the node's clock advances by `rate` seconds in each second, rounded to 0.001. The
   /// rate lies between 0.5 and 1.5, and with GroupOptions::lease_reads between 0.955 and 1.045.

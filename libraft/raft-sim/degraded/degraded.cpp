@@ -314,9 +314,9 @@ void Run::check_overload(const Load::Counts& before, Duration time) {
 void Run::check_leadership(std::uint64_t terms) {
   const bool is_alone = drawn_.where == Where::leader && hands_over();
   const bool is_steady = drawn_.demand == Demand::steady;
-  // Do not require a new leader for short state machine pauses on a high-latency network
-  // (`is_far`). A pause occurs once per fixed number of commands, and clients on that network write
-  // half as often. The leader is then paused less than half of the time, which is acceptable.
+  // A leader whose state machine is paused less than half of the time need not be replaced. That is
+  // the case for short pauses on a high-latency network (`is_far`): a pause comes every n-th
+  // command, and clients on that network write half as often.
   const bool pauses_rarely = drawn_.is_far && drawn_.slowness.each < timeout_;
   const bool is_much_slower =
       drawn_.is_slow(Kind::syncs) || (drawn_.is_slow(Kind::pauses) && is_steady && !pauses_rarely);
@@ -339,9 +339,9 @@ void Run::check_leadership(std::uint64_t terms) {
       (moves > 0 && (!is_even || drawn_.has_slow_followers || drawn_.is_slow(Kind::links)));
   if (drawn_.loses_replica() || is_uncertain) return;
   if (!is_even && drawn_.where != Where::follower && hands_over()) ++moves;
-  // Under overload, leadership may move to a node whose state machine is only slightly faster.
-  // Allow one extra transfer per node that is faster than the first leader but no faster than the
-  // current leader.
+  // Under overload, leadership may move several times, each time to a slightly faster state
+  // machine. Allow one transfer for each node that could be a step from the first leader to the
+  // current one. With command costs of 100 (first), 97 and 94 (current), that makes two.
   if (is_even && drawn_.demand == Demand::flood && hands_over() && world_.leader()) {
     const auto cost_on = [&](NodeId id) { return world_.node(id).machine_faults.costs.command; };
     for (const NodeId id : founders_) {

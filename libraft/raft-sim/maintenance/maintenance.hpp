@@ -1,5 +1,5 @@
-// Simulates random operator tasks, such as membership changes, under harsh faults. They run on
-// their own clusters. Codes such as V37 refer to docs/internals/invariants.md.
+// Scenarios that simulate random operator tasks, such as membership changes, under harsh faults.
+// Each scenario runs on a new cluster. Codes such as V37 refer to docs/internals/invariants.md.
 #pragma once
 
 #include "core/random.hpp"

@@ -45,8 +45,8 @@ void stalls_source(Stage& stage) {
   World& world = stage.world;
   const NodeId leader = stage.leader();
   std::vector<NodeId> ids = stage.followers();
-  // Corrupt one follower, and hang the other follower with the lowest id. That is the node from
-  // which the corrupt follower is most likely to request a snapshot.
+  // Corrupt one follower, and hang the follower that it will most likely ask for a snapshot: the
+  // one with the lowest id among the rest.
   const NodeId damaged = ids.back();
   ids.pop_back();
   const NodeId stuck = *std::ranges::min_element(ids);
@@ -89,8 +89,8 @@ void copies_wrong_state(Stage& stage) {
   world.stop(absent);
   if (must_heal) lose_state(world, absent, GroupId{});
   if (must_heal) asks_for_comparison(stage);
-  // Corrupt the node that will probably send `absent` its snapshot. If `absent` has lost its state
-  // (`must_heal`), it asks the other voter with the lowest id. Otherwise the leader sends it.
+  // Corrupt the node that will probably send a snapshot to `absent`. That is normally the leader.
+  // If `absent` has lost its state (`must_heal`), it is the lowest-numbered of the other voters.
   const NodeId lowest =
       stage.members().voters().at(stage.members().voters().front() == absent ? 1 : 0);
   damage_state(world, must_heal ? lowest : leader, GroupId{}, false);

@@ -15,9 +15,9 @@ namespace raft::legacy {
 /// locked the directory, created its snapshots folder, and called settle_switch() to finish or undo
 /// any interrupted conversion.
 ///
-/// `converter` may be null. `boot` is the number of times that the node has started; nothing is
-/// converted if check_boot() rejects that number. Errors from the storage engine, from log recovery
-/// and from the converter are passed on.
+/// `converter` may be null. `boot` is the number of times that the node has started. Nothing is
+/// converted if `boot` is inconsistent with the count stored in the log (see check_boot()). Errors
+/// from the storage engine, from log recovery and from the converter are passed on.
 Result<std::unique_ptr<storage::RocksEngine>> open_converted(const std::string& directory,
                                                              const storage::RocksOptions& options,
                                                              const Converter* converter,

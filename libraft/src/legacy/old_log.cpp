@@ -21,8 +21,9 @@
 namespace raft::legacy {
 namespace {
 
-// Detects the old record format, in which the log index from the key is repeated after the term. A
-// new-format record can match by accident only if its term and index exceed 2^32.
+// Whether a log record has the old format. In that format, the bytes after the envelope and term
+// hold the same log index as `key`. A new-format record can have those bytes by accident, but only
+// if its term and index exceed 2^32.
 bool is_old_record(BytesView key, BytesView value) {
   constexpr std::size_t envelope_and_term_bytes = 5 + 8;
   util::Reader in(value);

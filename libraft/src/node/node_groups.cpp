@@ -3,7 +3,8 @@
 // start_group() opens the group on the calling thread, and then hands it to the node's strand. On
 // the calling thread it uses only thread-safe objects: the identity, the engine and the log sink.
 //
-// A group stops in these steps, as a whole node does:
+// A Group is the application's handle. A GroupRun holds the group's state from one start to the
+// next stop. A group stops in these steps, as a whole node does:
 // 1. The group winds down until HostedGroup::may_close() is true.
 // 2. A tick detaches the GroupRun from the Group and the host. The host answers remaining requests.
 // 3. Jobs and writes in progress finish, and their results are dropped.

@@ -20,9 +20,9 @@ class Coroutine {
 
   /// Runs the function until it yields or ends.
   void resume();
-  /// Resumes a function that is about to throw in order to unwind its stack. If the function
-  /// yielded inside a destructor, the exception would terminate the program. In that case the
-  /// function is suspended forever instead.
+  /// Like resume(), for cancellation: the function is expected to throw, and so unwind its stack.
+  /// If it had yielded inside a destructor, throwing calls std::terminate(). The coroutine is then
+  /// suspended forever, and the program continues.
   void resume_to_unwind();
   bool has_begun() const;
   bool has_ended() const;

@@ -33,8 +33,8 @@ struct FirstState {
   std::uint64_t log_bytes = 0;
 };
 
-/// Like load_machine(), but a full disk or a damaged state that can be healed is not an error. Both
-/// are reported in FirstState::condition.
+/// Like load_machine(), but reports two recoverable problems in FirstState::condition instead of
+/// failing: a disk too full to restore the snapshot, and damage that a peer's snapshot can repair.
 Result<FirstState> first_state(Machine& machine, const RecoveredLog& log,
                                const GroupOptions& options, NodeId id, InstanceId instance,
                                const Ports& ports);

@@ -77,9 +77,10 @@ void Comparisons::handle(StandingEvent event) {
   }
 }
 
-/// Records that a snapshot has started to arrive from `source`. If an earlier comparison found the
-/// state of `source` wrong, the snapshot may be wrong too. This replica then marks its own state as
-/// disputed, unless it has no usable state.
+/// Records that a snapshot has started to arrive from `source`. If `source` may hold a wrong state
+/// (it is in `losers_`), its snapshot could overwrite the only correct one. In that case this
+/// replica marks its own state, if usable, as disputed: a disputed state is backed up before it is
+/// replaced.
 void Comparisons::transfer_begun(NodeId source) {
   source_ = source;
   if (losers_.contains(source) && !core_.lacks_machine()) handle(StandingEvent::split);
@@ -98,9 +99,9 @@ void Comparisons::maintain(Instant now) {
   want(after);
 }
 
-/// Schedules another comparison, with backoff, if a replica's state is still unconfirmed after
-/// `round`. It retries only if `round` lacked the digest of this replica or of a connected member.
-/// Polling is needed because members do not announce when they can compute a digest again.
+/// Schedules another comparison, with backoff, if `round` has left a replica's state unconfirmed. A
+/// retry is made only if a digest was missing from this replica or from a connected member. It runs
+/// on a timer, because members do not announce when they can compute a digest again.
 ///
 /// A split (the states differ and no majority agrees) is not retried.
 void Comparisons::plan_confirmation(const Round& round, const StateComparison& result,
@@ -166,9 +167,9 @@ void Comparisons::lead(Instant now) {
   const std::int64_t period = period_at(now);
   if (!wanted_ && (period == led_.period || !core_.has_space())) return;
   const bool is_under_way = round_ || led_.appended > core_.commit();
-  // An operator can start a comparison that declares one replica's state correct (trusted). Pause
-  // after such a comparison, because a new one would cancel the declaration on members that have
-  // not acted on it yet.
+  // Wait two election timeouts after a comparison in which the operator declared one replica's
+  // state correct. A new comparison would cancel that declaration on members that have not acted on
+  // it yet.
   const bool has_just_trusted = trust_result_.trusted && trust_result_.index == ended() &&
                                 now - last_ended_at_ < 2 * context_.options.timing.election_timeout;
   if (is_under_way || has_just_trusted || leader.transfer) return;
@@ -215,8 +216,9 @@ std::optional<Comparisons::Finding> Comparisons::tick(bool is_receiving, Instant
 
 std::optional<Comparisons::Finding> Comparisons::finish_own(Round& round, Instant now) {
   Result<std::uint64_t> own = round.own.result().value_or(Errc::stopped);
-  // The operator has declared this replica's state correct, but may have meant the state that a
-  // peer's snapshot replaced during the dispute. Decline the declaration by reporting no digest.
+  // Reject the operator's declaration that this replica's state is correct if a peer's snapshot has
+  // overwritten the state during the dispute. The operator may have meant the old state. Reporting
+  // no digest rejects the declaration.
   if (own && round.collected.trusted == core_.id() && standing_ == StateStanding::replaced) {
     own = Error{Errc::conflict, "it was replaced during the dispute; trust the node it came from"};
   }
@@ -300,9 +302,11 @@ void Comparisons::received(NodeId from, const DigestReply& reply) {
 // --- results ---
 
 /// Updates `losers_`, the members that may still hold a wrong state. Called after a comparison has
-/// found this replica's state correct. A member is listed if its digest differs or is missing,
-/// unless it is healing. Members are added only after a split (no majority agreed on a digest); at
-/// other times the set can only shrink.
+/// found this replica's state correct.
+///
+/// If the comparison ends a split (no digest had a majority), the set becomes the members whose
+/// digest differs or is missing, except those that are healing. Any other comparison only removes
+/// the members that no longer fit this description.
 void Comparisons::note_losers(const CollectedDigests& collected, const StateComparison& result) {
   std::set<NodeId> others(result.differing.begin(), result.differing.end());
   others.insert(result.absent.begin(), result.absent.end());

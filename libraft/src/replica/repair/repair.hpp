@@ -67,9 +67,10 @@ class Repair {
   /// True if the snapshot being restored came from a peer. False if it is this replica's own
   /// snapshot, whose restore is being retried because the disk was full at startup.
   bool restores_peers_file_ = false;
-  /// For each damaged peer that asks for a snapshot: its HealRequest::confirmed_after, and this
-  /// replica's last log index when that value first arrived. If `integrity.compare` is on, a digest
-  /// comparison above both indexes must confirm this replica's state before it sends the snapshot.
+  /// Ensures that a damaged peer gets a snapshot only of a freshly verified state. A digest
+  /// comparison must confirm this replica's state at a log index above both indexes of the pair:
+  /// - first: the HealRequest::confirmed_after that the peer sent.
+  /// - second: this replica's last log index when that value first arrived.
   std::map<NodeId, std::pair<Index, Index>> healing_peers_;
 };
 

@@ -40,8 +40,8 @@ enum class StandingEvent : std::uint8_t {
   settled,
   confirmed,  ///< A comparison has found this state right.
   trusted,    ///< The operator has declared this state to be right.
-  /// The replica stops serving requests because its state is outvoted or disputed. An unreadable
-  /// state does not trigger this event.
+  /// The replica stops serving requests because its state is outvoted or disputed. Stopping because
+  /// the state is unreadable is a separate case, which leaves the standing unchanged.
   taken_out,
 };
 

@@ -12,18 +12,19 @@ class World;
 
 struct Slowness {
   enum class Kind : std::uint8_t {
-    syncs,     ///< Most writes and syncs of the disk take `each`.
-    commands,  ///< Applying a command takes `each`.
-    pauses,    ///< Every n-th log entry (the same ones on all nodes) takes `each` to apply.
+    syncs,     ///< Most disk writes and syncs are slow.
+    commands,  ///< Every command is slow to apply.
+    pauses,    ///< Every n-th log entry (the same ones on all nodes) is slow to apply.
     captures,
     reads,
     hang,   ///< No call of the state machine returns.
-    links,  ///< Sending `link_bytes` to any other node takes `each`.
-    count_  ///< Not a kind.
+    links,  ///< The node's outgoing links have low bandwidth.
+    count_  ///< The number of kinds.
   };
   static constexpr std::uint64_t link_bytes = 100'000;
 
   Kind kind = Kind::syncs;
+  /// How long one slow operation takes. For Kind::links, the time to send `link_bytes` bytes.
   Duration each{0};
 };
 

@@ -200,8 +200,9 @@ FaultyMachine::FaultyMachine(StateMachine& inner, World& world, Node& node, Grou
 
 // --- checks of libraft's calls ---
 
-// Reading is allowed even in State::failed, because a read that was queued before the replica
-// failed may still run. The read's caller then receives the error that stopped the replica.
+// Checks that a read is legal now, and accounts for its simulated time. State::failed is allowed,
+// because a read that was queued before the replica failed may still run. The read's caller then
+// receives the error that stopped the replica.
 void FaultyMachine::is_read() {
   begin("a read function", {State::whole, State::staged, State::failed});
   spent_ += node_.machine_faults.costs.read;

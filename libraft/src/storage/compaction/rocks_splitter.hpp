@@ -15,7 +15,7 @@ namespace raft::storage {
 /// is cut wherever the key range of a file in a deeper level ends.
 ///
 /// Install this object as the database's partitioner factory. No other compaction may run during
-/// its calls.
+/// split_all() or rewrite().
 class TableSplitter final : public rocksdb::SstPartitionerFactory {
  public:
   /// Empties level 0, and splits table files until each overlaps at most about one file in the next
