@@ -189,7 +189,7 @@ json::object operation_of(const Route& route, const std::string& method) {
     operation["requestBody"] = object_with_one("content", content_of_body(route.takes));
   }
   operation["responses"] = responses_of(route, method == "head");
-  // The empty alternative allows requests without a token, as on a server without --token-file.
+  // In OpenAPI, `{}` makes authentication optional. A server without --token-file needs no token.
   if (route.right != Right::none) {
     operation["security"] = json::parse(R"([{"bearer": []}, {"basic": []}, {}])");
   }

@@ -51,8 +51,9 @@ std::uint64_t growth_max_of(BytesView command, std::size_t operations) {
 }
 
 // Estimates how many more bytes would fit under the data size limit after eviction. The keys in
-// `command` do not count as evictable. The search for evictable keys stops once `wanted` bytes fit.
-// If the search reaches its cap first (see below), `wanted` bytes are assumed to fit.
+// `command` do not count as evictable. The search for evictable keys stops once `wanted` bytes
+// would fit, or once it has found 2 * `wanted` bytes. In both cases the result is at least
+// `wanted`.
 raft::Result<std::uint64_t> room_for(const Command& command, std::uint64_t wanted,
                                      const Store& store, const State& state) {
   const auto minus = [](std::uint64_t a, std::uint64_t b) { return a - std::min(a, b); };
@@ -100,9 +101,10 @@ Cache::Awaitable<> Cache::admit(Access& access, BytesView command, const Shape& 
     room.limit = state.limit;
     return {};
   };
-  // The first pass uses a cheap stale read. It may admit the write but never refuses it, because
-  // this node may have missed a deletion that freed space. Later passes use linearizable reads.
-  // The loop waits for in-flight writes at most once, so that they cannot starve this write.
+  // Measure the available space until the write can be admitted or refused. The first pass uses a
+  // cheap stale read. It may admit the write but never refuses it, because this node may have
+  // missed a deletion that freed space. Later passes use linearizable reads. The loop waits for
+  // in-flight writes at most once, so that they cannot starve this write.
   for (bool is_current = false, has_waited = false;; is_current = true) {
     wanted = growth_max_of(command, shape.operations) + room_margin +
              std::min(bytes_ahead_of(shape, store_.applied()), measured_ahead_max);

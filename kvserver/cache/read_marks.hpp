@@ -1,5 +1,5 @@
-// Records which evictable keys clients have read on this node. A key stays recorded until the node
-// reports the read in a Raft log entry.
+// Records which evictable keys clients have read on this node. The node later reports these reads
+// in the Raft log, so that every replica's eviction order counts the keys as recently used.
 #pragma once
 
 #include <cstddef>
@@ -11,7 +11,7 @@
 namespace kv {
 
 /// The keys that clients have read on this node and that are not yet reported in the Raft log.
-/// Memory is bounded: with too many keys, it keeps a sample that favours frequently read ones.
+/// Once the memory limit is reached, add() ignores all keys until take() is called.
 class ReadMarks {
  public:
   void add(const Bytes& key, LogTime expires);

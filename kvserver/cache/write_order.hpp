@@ -15,7 +15,8 @@ struct WriteOrder {
   std::uint64_t proposed = 0;
   std::size_t unanswered = 0;  ///< How many proposed writes have no answer yet.
   /// Lets the client's next write start before the current write has its answer. The current write
-  /// calls this when it is about to be proposed. The next write may start once the caller suspends.
+  /// calls this just before it is proposed. The next write may start once the current write's
+  /// coroutine suspends.
   std::function<void()> let_next_begin{};
   /// Called when `unanswered` drops to 0. Set by a write that is waiting for the earlier writes.
   std::function<void()> on_all_answered{};

@@ -99,7 +99,8 @@ void ClientSocket::make_room(std::size_t bytes) {
   const std::string_view kept = input();
   const std::size_t needed = kept.size() + bytes;
   if (needed > capacity_ || (needed <= small_bytes_max && capacity_ > small_bytes_max)) {
-    // Grow in multiples of `read_bytes`, or headers that trickle in would be copied for each byte.
+    // Round up to a multiple of `read_bytes`, so that headers arriving one byte at a time do not
+    // cause a reallocation and a copy for each byte.
     capacity_ = (needed + read_bytes - 1) / read_bytes * read_bytes;
     auto fresh = std::make_unique_for_overwrite<char[]>(capacity_);
     std::ranges::copy(kept, fresh.get());

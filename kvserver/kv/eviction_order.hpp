@@ -13,10 +13,12 @@
 namespace kv {
 
 /// Chooses the keys to evict, using two LRU queues. A new key enters `probation`. Each further use
-/// moves it to the end of `proven`. The head of `proven` is evicted first only if it has been idle
-/// over `patience` (an adaptive factor) times as long as the head of `probation`. During a scan (a
-/// burst of new keys that are rarely reused), `probation` goes first regardless. A scan's size is
-/// measured in keys in cluster version 2, and in bytes (State::cost_of()) from version 3 on.
+/// moves it to the end of `proven`. An adaptive factor, `patience`, decides which queue's head is
+/// evicted. At 2, for example, a key may stay idle twice as long in `proven` as in `probation`.
+///
+/// During a scan (a burst of new keys that are rarely reused), keys are evicted from `probation`
+/// regardless of idle time. A scan's size is measured in keys in cluster version 2, and in bytes
+/// (State::cost_of()) from version 3 on.
 ///
 /// An evicted key leaves its hash behind, called a ghost. If that key is written again, `patience`
 /// shifts in favour of the queue from which it was evicted.
@@ -30,7 +32,8 @@ class EvictionOrder {
  public:
   enum Queue : std::uint8_t { probation, proven };
 
-  /// A key proposed for eviction. The caller spares it if it expires within a minute.
+  /// A key proposed for eviction. The caller keeps the key if it expires within `protected_time` (a
+  /// minute), so that a key used as a short-lived lock is never lost to eviction.
   struct Candidate {
     Bytes key;
     LogTime expires;
@@ -108,7 +111,8 @@ class EvictionOrder {
 
  private:
   /// Describes a key that is written again after its eviction. Used to tune which queue is evicted
-  /// from first. Evicted keys are remembered in hash buckets.
+  /// from first. Evicted keys are remembered in a hash table, and the two counts describe this
+  /// key's bucket, which serves as a sample of the recent evictions.
   struct Return {
     Queue lost_by;                 ///< The queue from which the key was evicted.
     std::uint64_t of_other_queue;  ///< How many keys in its bucket came from the other queue.

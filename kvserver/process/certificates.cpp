@@ -103,8 +103,8 @@ void order_node(std::uint64_t id, const std::vector<std::string>& hosts, bool ke
   }
   refuse_to_destroy(file, "PRIVATE KEY");
   refuse_to_destroy(order.file(id, ".key").lexically_normal(), "CERTIFICATE");
-  // Load the node's current certificate. With ID=HOSTS (`keeps_names` is false), its host names are
-  // not needed, so an unreadable or binary file is skipped instead of causing an error.
+  // Load the node's current certificate. An unreadable or binary file is an error only if
+  // `keeps_names` is set, because the host names must then be copied from that file.
   const bool is_read = is_present && (keeps_names || input::read_lines(file));
   const std::string present = is_read ? load_text(file) : "";
   const auto terms = terms_of(present);

@@ -162,9 +162,9 @@ void falls_silent(Stage& stage) {
   });
 }
 
-// Checks that idle groups go to sleep, even while an await call is pending. Two things may keep a
-// group awake until they time out: a call whose reply was lost, and a snapshot retained for a peer
-// that is being repaired.
+// Checks that idle groups go to sleep, even while an await_membership() call is pending. The time
+// limit allows for two things that keep a group awake until they time out: a call whose reply was
+// lost, and a snapshot retained for a peer that is being repaired.
 void sleeps(Stage& stage) {
   World& world = stage.world;
   if (stage.chance(50)) stage.inquiries.await_membership(stage.leader());
@@ -182,8 +182,8 @@ void sleeps(Stage& stage) {
     return world.effects().of(Fault::duplicate) + world.effects().of(Fault::reorder);
   };
   std::uint64_t before = 0;
-  // A sleeping leader also wakes to refresh an old report that a member is slow. Each group may do
-  // that once.
+  // Also repeat the check if a leader holds a report that a member is slow, because the leader
+  // wakes to refresh such a report. Allow as many of these repeats as there are groups.
   std::size_t refreshes_left = world.groups().size();
   bool may_refresh = false;
   do {

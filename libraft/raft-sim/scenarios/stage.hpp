@@ -53,7 +53,8 @@ class Stage {
 
   // --- checks; each returns whether the run goes on ---
   bool require(bool is_so, const char* invariant, const std::string& what);
-  /// Requires that the call has failed with `error`, or has succeeded if `error` is absent (V22).
+  /// Requires that the call has failed with `error`, or has succeeded if `error` is absent. Any
+  /// other outcome is reported as a violation of invariant V22.
   bool expect(const Outcome& outcome, std::optional<Errc> error, const std::string& what);
   bool succeeds(const Outcome& outcome, const std::string& what) {
     return expect(outcome, std::nullopt, what);

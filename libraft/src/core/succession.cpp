@@ -122,8 +122,9 @@ bool is_remedy(const Progress& peer, Trouble trouble, const Outlook& outlook) {
   }
 }
 
-/// Whether enough followers to form a majority have completed a write since the leader's disk began
-/// to hang. Earlier writes prove nothing, because the followers may share the leader's disk.
+/// Whether enough followers to form a majority have written while the leader's disk hangs. Each
+/// must have answered an append that was sent at least half an election timeout after the hang
+/// began. Earlier appends prove nothing, because the followers may share the leader's disk.
 bool are_disks_tested(const Outlook& outlook, Instant hangs_since) {
   const Instant tested = hangs_since + outlook.election_timeout / 2;
   return others_suffice(outlook,

@@ -89,7 +89,7 @@ Result<Index> skip_log(storage::KvEngine& engine, GroupId group, storage::Snapsh
 }  // namespace
 
 Index index_after_skip(Index last, std::chrono::system_clock::time_point now) {
-  // A clock that shows less than this is taken to be wrong. Microseconds since 1970 (year 2005).
+  // A wall clock before this time (in 2005) is considered wrong. Unit: microseconds since 1970.
   constexpr std::uint64_t earliest_clock = std::uint64_t{1} << 50;
   constexpr std::uint64_t fallback_distance = std::uint64_t{1} << 32;
   const auto since_1970 = std::chrono::floor<std::chrono::microseconds>(now.time_since_epoch());
@@ -104,7 +104,7 @@ Index index_after_skip(Index last, std::chrono::system_clock::time_point now) {
 
 Term term_after_skip(Term last, std::chrono::system_clock::time_point now) {
   constexpr std::uint64_t distance_min = std::uint64_t{1} << 16;
-  // A clock that shows less than this is taken to be wrong. Seconds since 2020 (year 2024).
+  // A wall clock before this time (in 2024) is considered wrong. Unit: seconds since 2020.
   constexpr std::uint64_t earliest_clock = std::uint64_t{1} << 27;
   constexpr std::int64_t clock_max = std::int64_t{1} << 31;
   constexpr std::chrono::sys_days epoch{std::chrono::year{2020} / 1 / 1};
@@ -140,8 +140,8 @@ Result<void> recover_group(GroupId lost, GroupId fresh, StateMachine& state, Mem
   if (auto usable = replica::judge_survivor(*marks, old_files).is_usable; !usable) return usable;
   replica::Machine machine(state);
   Result<void> done = load(machine, *log, old_store, old_files);
-  // Mark the old replica as retired, so that it cannot start again. A restart would be unsafe,
-  // because apply_rest() fills its store with entries that the old group may never commit.
+  // Mark the old replica as retired, so that it cannot start again. A restart would be unsafe:
+  // apply_rest() changes the state machine by applying entries that the old group may never commit.
   if (done) done = old_files.set_mark(storage::StateMark::retired, true);
   if (done) done = apply_rest(machine, old_store, log->last);
   if (!done) return done;

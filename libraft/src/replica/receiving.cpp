@@ -56,9 +56,9 @@ void Replica::receive(ServiceMessage message, Reply reply) try {
     sleep_.received(from, *sleep);
     return context_.wake();
   }
-  // Wake the group, unless the message is a VersionRequest or an unchanged VersionReply. Those
-  // recur periodically and could keep the group awake for ever. If the peer was unresponsive when
-  // this leader fell asleep, any message from it wakes the group.
+  // Wake the group, except for periodic version polling, which could keep it awake for ever.
+  // Polling means a VersionRequest, or a VersionReply that repeats the peer's previous reply. Even
+  // polling wakes the group if the peer was unresponsive when this leader fell asleep.
   if (!versions_.is_routine(message) || sleep_.has_given_up(from)) sleep_.wake_up(from);
   if (std::holds_alternative<WakeRequest>(message.body)) return sleep_.forget_request();
   // Accept these messages even from a node outside our membership:
@@ -172,9 +172,11 @@ void Replica::refused(NodeId peer, const Refused& why) {
     return fail({Errc::newer_format, why.detail});
   }
   if (why.reason != Refusal::id_taken && why.reason != Refusal::removed) return;
-  // Ignore the refusal if the peer's membership is older than ours, or if no committed membership
-  // has listed this node yet. A node that is still joining may be mistaken for an earlier node with
-  // the same id. It learns whether its id is free from the reply to its JoinRequest.
+  // Ignore the refusal in two cases:
+  // - The peer's membership is older than ours.
+  // - This node is still joining: no committed membership has listed it yet. The peer may mistake
+  //   it for an earlier node with the same id. The reply to this node's JoinRequest will tell
+  //   whether the id is free.
   if (why.membership < core_.membership().index || !core_.was_named()) return;
   // Do not fail this replica yet if a local request can still complete. There are two cases:
   // 1. The replica has not applied its own removal yet, and a write is waiting to be applied.

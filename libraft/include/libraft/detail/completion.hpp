@@ -1,4 +1,5 @@
-// Passes a completion handler to the compiled library, and returns an error's text to that handler.
+// Asio adapters for the asynchronous calls. Completion erases a handler's type, so that the
+// compiled library can call it. ResultHandler builds a Result, which includes an error's text.
 #pragma once
 
 #include <boost/asio/any_completion_handler.hpp>
@@ -40,8 +41,8 @@ struct ResultHandler {
   std::unique_ptr<std::string> why = std::make_unique<std::string>();
 };
 
-/// Finds ResultHandler::why for a handler. It uses Asio's associators, so it also works if another
-/// adapter has wrapped the ResultHandler.
+/// Finds a handler's buffer for the error text (ResultHandler::why), or null if it has none. The
+/// lookup uses Asio's associators, so it also works if another adapter wraps the ResultHandler.
 template <class Handler, class Fallback, class = void>
 struct FindWhy {
   using type = std::string*;

@@ -12,10 +12,12 @@
 
 namespace raft::replica {
 
-/// Moves leadership to a follower that outranks the leader. Priority decides, and with
-/// GroupOptions::spread_leaders a hash breaks ties. The follower initiates this, because only it
-/// can tell whether its state machine keeps up. It first tests itself with linearizable reads. If
-/// they keep succeeding in time, it asks the leader for a transfer.
+/// Moves leadership to a follower that outranks the leader. Nodes rank by priority. With
+/// GroupOptions::spread_leaders, a hash of the group id and node id breaks ties.
+///
+/// The follower initiates the transfer, because only it can tell whether its state machine keeps
+/// up. It first tests itself with linearizable reads. If they keep succeeding in time, it asks the
+/// leader for the transfer.
 class Preference {
  public:
   enum class Step : std::uint8_t { none, probe, take_over };

@@ -32,9 +32,9 @@ struct CollectedDigests {
   /// Returns the digest of `trusted`, the member whose state the operator has declared correct.
   /// Returns nullopt if `is_void` is set or fewer than a majority take part in the comparison.
   ///
-  /// Requiring a majority keeps a lagging replica from acting alone on an outdated choice. The
-  /// other members may have refused that choice, and the trusted member's state may have changed
-  /// since.
+  /// The majority keeps a lagging replica from acting alone on an old declaration by the operator.
+  /// The other members may have rejected that declaration, and the state of `trusted` may have
+  /// changed since it was made.
   std::optional<std::uint64_t> trusted_digest(const Membership& membership) const;
   std::optional<std::uint64_t> digest_of(NodeId member) const;
 };

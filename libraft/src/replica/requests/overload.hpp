@@ -12,8 +12,8 @@ namespace raft::replica {
 /// Predicts whether a new command would miss its deadline, so that the leader can reject it early.
 /// The time per command is estimated from the state machine's apply jobs (batches of commands).
 ///
-/// The estimate is deliberately low, to avoid needless rejections. It excludes a job's fixed cost,
-/// such as a sync. It is based on recent jobs that took at least long_time().
+/// The estimate comes from recent jobs that took at least long_time(). To avoid needless
+/// rejections, it errs on the low side and excludes a job's fixed cost, such as a sync.
 class Overload {
  public:
   explicit Overload(Duration election_timeout) : election_timeout_(election_timeout) {}

@@ -23,9 +23,9 @@ std::optional<std::uint64_t> DiskShare::log_target() const {
   const storage::Space space = storage_.space();
   std::uint64_t room = 0;
   if (space.is_short()) {
-    // Keep the log if even deleting the logs of all groups would not end the disk shortage. A
-    // follower with no space for a snapshot can then still catch up from the log. Deleting may free
-    // up to twice logs.bytes(), because of storage overhead.
+    // Keep the log if even deleting the logs of all groups would not end the disk shortage. The log
+    // is still useful: a follower with no space for a snapshot can catch up from it. The factor 2
+    // allows for storage overhead, which logs.bytes() does not count.
     const std::uint64_t missing = space.needed - space.free;
     if (2 * logs.bytes() < missing) return std::nullopt;
     room = logs.bytes() - std::min(logs.bytes(), missing);
@@ -38,13 +38,15 @@ std::optional<std::uint64_t> DiskShare::log_target() const {
   return log_.bytes() > share ? std::optional(share / 2) : std::nullopt;
 }
 
-/// Reserves disk space for a snapshot or flush that runs early to free log space. The reservations
-/// of all groups together must not make disk space run low. If space is already low, they may use
-/// half of the free space, leaving the rest for the log.
+/// Reserves disk space for a snapshot or flush that runs ahead of schedule, usually so that the log
+/// can be compacted. Returns the number of bytes reserved, or nothing if the write must wait.
 ///
-/// Returns the number of bytes reserved, normally `most`, or nothing if the write must wait. If no
-/// other group has a reservation, a smaller amount may be granted, because the write may not need
-/// all of `most`. The amount always exceeds `least`.
+/// The caller expects to write more than `least` bytes and up to `most`. Normally `most` bytes are
+/// reserved. If they do not fit and no other group has a reservation, the available space is
+/// reserved instead, provided that it exceeds `least`.
+///
+/// The reservations of all groups together must not make disk space run low. If space is already
+/// low, they may use half of the free space, leaving the rest for the log.
 std::optional<std::uint64_t> DiskShare::begin_write(std::uint64_t least, std::uint64_t most,
                                                     Instant now) {
   if (write_.bytes() > 0 || now < written_at_ + pause_) return std::nullopt;

@@ -70,14 +70,18 @@ class RetryPace {
                               std::chrono::hours(1));
   }
 
-  /// Caps a peer's backoff at `longest`. A snapshot can start only when the core requests one, so
-  /// this returns true if the core's next request could come too late. The wait counts from this
-  /// peer's own last snapshot, so that snapshots for other peers cannot extend it for ever.
+  /// Whether to cut the peer's backoff short, so that its wait stays within a maximum (`longest`).
+  /// A snapshot can start only when the core requests one. The current request is the last chance
+  /// if the next one could come after that maximum.
+  ///
+  /// The wait counts from this peer's own last snapshot, so that snapshots for other peers cannot
+  /// extend it for ever.
   bool is_last_chance(const Attempts& attempts, const core::Progress& peer, Instant now) const {
     using namespace std::chrono_literals;
     if (peer.is_full && !peer.is_needed) return false;
     const Duration longest = peer.is_needed ? 30s : std::max<Duration>(2min, 20 * cost_);
-    // Add 2 s, because the core delays its retry until the next heartbeat.
+    // The latest time of the core's next request. The extra 2 s allow for the core delaying that
+    // request until a heartbeat.
     const Instant next_request = now + core::snapshot_pause_max + 2s;
     return next_request >= std::min(attempts.begun + cost_, written_at_) + longest;
   }

@@ -19,8 +19,9 @@ struct Damage {
   /// A number that stands for silent corruption, or 0 for none. Like real corruption, it changes
   /// the results of reads, and is saved in snapshots and stores. See ObservedMachine::flaw().
   std::uint64_t flaw = 0;
-  /// The value that `flaw` had when the replica was taken out of service as corrupt. Set only after
-  /// the replica has had time to persist its corrupt status.
+  /// The value of `flaw` for which the replica was found corrupt. Serving a read with this flaw is
+  /// a violation. Set only after the replica has had time to persist the finding, since a crash
+  /// before then may make the replica forget it.
   std::uint64_t known_flaw = 0;
   bool is_healing = false;
   /// Whether the replica has discarded its diverged state in order to install the leader's
@@ -52,12 +53,12 @@ bool can_be_damaged(const World& world, NodeId id, GroupId group);
 void damage_state(World& world, NodeId id, GroupId group, bool is_unreadable);
 /// Removes the store and the snapshots of a node that is down; its log stays.
 void lose_state(World& world, NodeId id, GroupId group);
-/// Whether even a correct implementation could not repair the damage. There are two cases:
-/// - A corrupt state was copied to a peer before any replica could detect it. In addition,
-///   automatic repair (`integrity.heal`) is off, or no member has a correct state to repair from.
-/// - Automatic repair is off, and a node's whole data directory was discarded because of damage in
-///   group A. The node thereby lost its replica of group B too, leaving B without a quorum. (B may
-///   have come to need that replica before the damage was detected.)
+/// Whether the injected damage is so severe that even a correct libraft could not recover from it:
+/// - A corrupt state was copied to a peer before any replica could detect it, and cannot be
+///   repaired. Either automatic repair (`integrity.heal`) is off, or no member has a correct state.
+/// - Automatic repair is off, and damage in group A has cost group B its quorum. The damaged node's
+///   whole data directory was discarded, including its replica of B. B's quorum may have come to
+///   depend on that replica while the damage was still undetected.
 bool is_beyond_repair(const World& world);
 
 }  // namespace raft::sim

@@ -1,3 +1,6 @@
+// The memory layout of a B-tree page. `prefix` is common to all keys in the page. Each key has a
+// fixed-size slot that points to a cell, which holds the rest of the key and its payload.
+//
 // page    := Page prefix padding slot* gap cell*
 // cell    := suffix payload
 // payload := value | address_of_blob value_bytes:u32 | address_of_child
