@@ -30,8 +30,9 @@ struct CacheLimits {
   std::uint64_t data_bytes_max = 0;  ///< This node's limit on the data size; 0 means no limit.
   std::size_t watchers_max = 1024;   ///< The limit on watches and long polls combined.
   raft::Duration default_ttl{0};     ///< For writes without a ttl; 0 means that they never expire.
-  /// The higher default that `data_bytes_max` has in cluster version 1. limit_for() uses it during
-  /// an upgrade. It is 0 if the user set `data_bytes_max` explicitly, or if there is no limit.
+  /// The default data limit of cluster version 1, which is higher than the current default.
+  /// limit_for() uses it during an upgrade. It is 0 if the user set `data_bytes_max` explicitly, or
+  /// if there is no limit.
   std::uint64_t former_bytes_max = 0;
   /// Watches and long polls end once the node has had no leader, or a damaged store, for this long.
   raft::Duration cut_off_after = std::chrono::seconds(5);
@@ -102,9 +103,11 @@ struct Backup {
   std::shared_ptr<const void> place;  ///< The backup counts as open while this is held.
 };
 
-/// Used on the backend's executor only. Reference and view arguments must outlive the operation,
-/// unless its comment says otherwise. Every operation may throw a Refusal. An operation of
-/// unbounded cost takes a Job, which holds the memory reservation for its result.
+/// Runs clients' reads and writes on the replicated store. Use it only on the backend's executor.
+///
+/// Every operation may throw a Refusal. Reference and view arguments must outlive the operation,
+/// unless its comment says otherwise. An operation of unbounded cost takes a Job, which holds the
+/// memory reservation for its result.
 class Cache {
  public:
   template <class T = void>
@@ -161,9 +164,10 @@ class Cache {
 
   /// Reads the membership linearizably, so it includes every change completed before the call.
   Awaitable<raft::LoggedMembership> members(Access& access);
-  /// Awaits `change` and returns its result. At the deadline of `access`, cancels `change`. If
-  /// `change` then fails with `conflict`, returns that more specific error. Otherwise a missed
-  /// deadline throws a Refusal with `unknown_outcome`.
+  /// Awaits `change`, an administrative operation such as adding a member, and returns its result.
+  /// At the deadline of `access`, cancels it and throws a Refusal with `unknown_outcome`. If the
+  /// cancelled operation reports `conflict`, returns that error instead, because it names the node
+  /// that the operation was waiting for.
   Backend::Task<> finish(Access& access, Backend::Task<> change);
   /// Returns the data limit that this node sets for the cluster when it leads.
   std::uint64_t own_limit() const;
@@ -204,7 +208,8 @@ class Cache {
     /// For each get and touch operation: its position in the command, and its key.
     std::vector<std::pair<std::size_t, Bytes>> reads;
     bool is_evictable = false;  ///< The command writes a key that may be evicted.
-    /// An upper bound on the non-evictable bytes that the command adds, or 0 if not tracked.
+    /// An upper bound on the non-evictable bytes that the command adds. Set to 0 if there is no
+    /// data limit, or if the state machine enforces the limit itself (Feature::refused_growth).
     std::uint64_t pinned_bytes = 0;
     bool frees_space = false;
     /// Whether the client's next write may begin before this one is answered. That requires this
@@ -286,13 +291,14 @@ class Cache {
   Watchers watchers_;
   std::uint64_t hits_ = 0;
   std::uint64_t misses_ = 0;
-  // The bytes of large on-disk values read on the executor. At `glanced_bytes_max`, reads move to
-  // other threads to keep the executor free. A handler posted to the scheduler resets the count.
+  // Limits how long inline reads of large on-disk values can block the executor. It counts the
+  // bytes of those reads. At `glanced_bytes_max`, reads move to other threads until a task posted
+  // to the scheduler resets the count.
   std::size_t glanced_bytes_ = 0;
   ReadMarks read_marks_;
-  // Evictable keys that were read but are not yet recorded in `read_marks_` for the eviction
-  // policy. They come from the get and touch operations of logged commands. `last_reader_` is the
-  // log index of the latest such command.
+  // Evictable keys read by get or touch operations that went through the Raft log. mark_read_keys()
+  // moves them to `read_marks_`, so that the eviction policy knows they are in use. `last_reader_`
+  // is the log index of the latest command that added a key here.
   std::vector<Bytes> unmarked_;
   Index last_reader_;
   bool is_marking_ = false;

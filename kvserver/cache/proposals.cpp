@@ -18,11 +18,13 @@ constexpr raft::Duration session_lifetime = std::chrono::hours(1);
 
 }  // namespace
 
-// Returns whether the write must run in its old session, `access.former_client`. Cluster version 3
-// changes how a session's name is derived from an Idempotency-Key. After that upgrade, a write
-// needs the old session only if an earlier attempt was applied there.
+// Chooses the session for a write with an Idempotency-Key, so that retries are deduplicated across
+// an upgrade. The session's name is derived from that key, and cluster version 3 derives it in a
+// new way. Returns true if the write must use the old name, `access.former_client`. Before the
+// upgrade it always must. Afterwards it must only if an earlier attempt was applied under that
+// name.
 //
-// To find out, this proposes an empty command in the old session:
+// To detect such an attempt, this proposes an empty command under the old session name:
 // - If an attempt was applied, the command counts as a duplicate and gets that attempt's replies.
 // - If not, the command uses up the sequence number, so a delayed attempt cannot be applied.
 Backend::Task<bool> Cache::keeps_former_name(Access& access, const Shape& shape) {

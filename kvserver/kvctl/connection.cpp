@@ -38,9 +38,9 @@ std::string admin_token_in(const std::string& file) {
   return last;
 }
 
-// Throws a redacted error if the client's error `message` quotes a missing file or an invalid URL.
-// The quoted text may be a secret: for example, the user may have passed the token itself to
-// --token-file.
+// Keeps secrets out of error output. If the client library's `message` quotes the name of a missing
+// file or an invalid URL, throws an error that omits the quoted text. That text may be a secret:
+// for example, the user may have passed the token itself to --token-file.
 void reject_without_quoting(const Arguments& arguments, const std::string& message) {
   for (const auto& [option, name] : {std::pair{"token-file", "KV_TOKEN_FILE"},
                                      std::pair{"key", "KV_KEY"}, std::pair{"cert", "KV_CERT"}}) {

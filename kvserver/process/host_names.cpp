@@ -9,8 +9,9 @@
 namespace kv {
 namespace {
 
-// Resolves a host name, IPv4 addresses first. Returns nothing if that fails, or if the name is
-// obviously loopback, such as "localhost".
+// Resolves a host name for loopback_warnings(), IPv4 addresses first. Returns nothing if that
+// fails. Also returns nothing for a name such as "localhost": a user who explicitly asks for
+// loopback needs no warning.
 std::vector<raft::Address> addresses_of_name(const raft::Address& named) {
   if (is_loopback(named) || named.host.find("localhost") != std::string::npos) return {};
   addrinfo hints{};

@@ -14,6 +14,7 @@ namespace raft::sim::maintenance {
 
 class LastingFaults {
  public:
+  /// What is wrong with a node.
   enum class Kind : std::uint8_t {
     down,
     cut_off,
@@ -56,8 +57,9 @@ class LastingFaults {
   bool answers_with_room(NodeId id) const;
   /// Whether the leader has had the time and the evidence to notice every fault.
   bool are_noticeable() const;
-  /// Returns the partitioned followers that still reach the leader, which therefore cannot notice
-  /// their fault. This happens if the leader's node was added after the partition began.
+  /// Returns the followers that have a `cut_off` fault but are still connected to the leader. The
+  /// leader cannot notice such a fault. This happens if the leader's node was added after the
+  /// partition began, so that the partition does not cover its links.
   std::vector<NodeId> cut_off_unseen() const;
 
  private:

@@ -28,8 +28,9 @@ namespace fs = std::filesystem;
 constexpr const char* kept_within = "/damaged";
 constexpr const char* moving_within = "/damaged.tmp";
 
-// Detects a mount point by renaming a nonexistent file to the parent folder. rename(2) fails with
-// EXDEV before it looks for the file, and does so for bind mounts too.
+// Whether `folder` is a symlink or a mount point. To detect a mount point, this tries to rename a
+// nonexistent file from `folder` into its parent. Across mounts, including bind mounts, rename(2)
+// fails with EXDEV before it looks for the file.
 bool is_link_or_mount_point(const std::string& folder) {
   std::error_code ignored;
   if (fs::is_symlink(folder, ignored)) return true;
@@ -126,9 +127,9 @@ Result<void> finish_quarantine(const std::string& folder) {
   if (!is_quarantine_unfinished(folder)) return {};
   const Result<std::unique_ptr<PosixFiles>> files = PosixFiles::open(folder);
   if (!files) return files.error();
-  // Move the damaged database's remaining files aside, unless `folder` now holds a new database. An
-  // older release may have created one after the move was interrupted. RocksDB's CURRENT file is
-  // moved first, so a second CURRENT in `folder` must belong to a new database.
+  // Finish the interrupted move of the damaged database's files into damaged.tmp. Skip the move if
+  // an older release has meanwhile created a new database in `folder`. A database has one CURRENT
+  // file, which is moved first, so a CURRENT in both folders means that there is a new database.
   std::error_code ignored;
   const bool is_newer = fs::exists(folder + moving_within + "/CURRENT", ignored) &&
                         fs::exists(folder + "/CURRENT", ignored);

@@ -39,8 +39,9 @@ class MachineRunner {
     virtual void prepare(const Job& job, Workpiece& piece) = 0;
     /// Called when a job has succeeded, unless its result has become obsolete.
     virtual void job_done(const Job& job, Workpiece& piece) = 0;
-    /// Called when the state machine enters another Condition, or begins or stops waiting for disk
-    /// space. This call comes before job_done().
+    /// Called when the state machine's Condition changes, for example from Serving to Restoring, or
+    /// when it begins or stops waiting for disk space. If the end of a job causes the change, this
+    /// call comes before job_done().
     virtual void machine_changed(bool was_healing) = 0;
 
    protected:
@@ -54,11 +55,11 @@ class MachineRunner {
   /// Handles the event, and starts the next job. If the state machine is non-blocking, jobs may run
   /// before this call returns.
   void handle(Event event);
-  /// Begins a job that has become due.
+  /// Starts the next state machine job, if one is ready and none is running.
   void go_on();
   /// Polls a durable state machine for its durable index and for any corruption that it has found.
   void look();
-  /// Whether the state machine reports an error through damage(), which look() would then handle.
+  /// Whether the state machine reports that its data is damaged. Call look() to handle the damage.
   bool has_trouble() const;
 
   const MachineState& state() const { return state_; }

@@ -22,8 +22,8 @@ bool is_out_of_service(StateStanding standing) {
 
 StateStanding next(StateStanding standing, StandingEvent event) {
   using enum StateStanding;
-  // A state that is out of service is not compared with the other replicas' states. Only restoring
-  // a snapshot changes its standing.
+  // A `withdrawn` or `outvoted` state ignores all events until a peer's snapshot replaces it. Such
+  // a state takes no part in comparisons between the replicas.
   if (is_out_of_service(standing) && event != StandingEvent::restored) return standing;
   switch (event) {
     case StandingEvent::transfer_begun:

@@ -15,8 +15,8 @@ class NodeHeartbeats {
   /// Registers a group's timing. The shortest intervals of all registered groups apply.
   void serve(const Timing& timing);
 
-  /// Returns the number of ticks in a heartbeat interval, less one as a margin, but at least 1. A
-  /// node with many groups may take this many ticks to service each group once.
+  /// Returns the most ticks over which a node with many groups may spread one pass over those
+  /// groups. It is one tick less than the heartbeat interval, to leave a margin, and at least 1.
   std::size_t ticks_per_period() const;
 
   void received(NodeId from, Duration clock, Instant now);

@@ -9,8 +9,9 @@
 
 namespace raft::replica {
 
-// Initializes `sizes_`, which tracks applied entries only. Their size is estimated from `bytes`,
-// the size of the whole log, by assuming that all entries are equally large.
+// Initializes `sizes_` with an estimate of the applied entries' total size. `bytes` is the size of
+// the whole log, including unapplied entries. The estimate assumes that all entries are equally
+// large.
 void Compaction::recovered(std::uint64_t bytes) {
   const Index base = core_.log().base().last.index;
   const std::uint64_t entries =
@@ -112,8 +113,8 @@ void Compaction::shorten_log(Index upto, bool is_disk_short, Instant now) {
 
 /// Keeps the log within its share of the disk, even if the Retention options allow a longer log.
 void Compaction::make_room(Index kept, Instant now) {
-  // A new snapshot may be this much larger than the old snapshot and log entries that it frees. The
-  // margin allows for growth of the snapshot's header and client sessions.
+  // A margin added to the disk space that is reserved for a new snapshot. It allows for growth of
+  // the snapshot's header and client sessions.
   constexpr std::uint64_t block_bytes = 4096;
   const std::optional<std::uint64_t> target = share_.log_target();
   if (target && !compacting_) drop_tail(std::min(kept, sizes_.reaching_back(*target)), now);
@@ -123,9 +124,9 @@ void Compaction::make_room(Index kept, Instant now) {
     if (frees_log && share_.begin_write(0, unkept, now)) request_durable(core_.applied_index());
     return;
   }
-  // Take a snapshot if it frees more log bytes (`unkept`) than it writes, as estimated from the
-  // last snapshot's size. If the disk is low on space, try even if it frees less: deletions may
-  // have made the state smaller than that estimate.
+  // Decide whether a snapshot would save disk space. It would let compaction free `unkept` bytes of
+  // log, and is expected to be as large as the last snapshot. If the disk is low on space, try even
+  // if no saving is expected: deletions may have shrunk the state since the last snapshot.
   const std::uint64_t last = snapshots_.newest_bytes();
   const bool is_short = share_.is_disk_short();
   const bool helps =
@@ -137,10 +138,12 @@ void Compaction::make_room(Index kept, Instant now) {
     snapshots_.start(*bytes_max);
 }
 
-/// Frees disk space by compacting the log up to `upto`. Keeps the entries that a connected or
-/// recently seen member still needs: that member is probably low on disk space too, and may have no
-/// room for a snapshot. A follower cannot tell which entries a member needs, so it skips compaction
-/// if a member has recently disconnected.
+/// Frees disk space by compacting the log up to `upto`. Avoids making another member need a
+/// snapshot, because that member is probably low on disk space too:
+/// - A leader keeps the entries that a recently heard peer lacks, unless that peer already needs a
+///   snapshot.
+/// - A follower cannot tell which entries a member lacks, so it skips compaction if a member has
+///   recently disconnected.
 void Compaction::drop_tail(Index upto, Instant now) {
   constexpr int absence_max = 600;  // In election timeouts.
   const Instant gone_before = now - absence_max * context_.options.timing.election_timeout;

@@ -63,7 +63,8 @@ struct TrialResult {
   char machine = 'A';             ///< The machine that was called last.
   std::string call{};             ///< The name of the last call, such as "apply()".
   std::string text{};             ///< The message of the failed check or the exception.
-  /// The two values that differ: those of A and B, or the states before and after a read.
+  /// If a comparison failed, `first` is A's reply, state or read result, and `second` is B's. For
+  /// Kind::read_changes_state, they are A's state before and after the read.
   Bytes first{};
   Bytes second{};
   bool is_newer_format = false;  ///< The exception is a NewerFormat.
@@ -77,10 +78,11 @@ TrialResult run_trial(const Example& example, Symptom symptom, const Subject& su
 /// Returns an example that runs all commands of the transcript on machine A only.
 Example example_of_all(const Transcript& transcript);
 
-/// Replays the transcript on a fresh machine and runs Subject::check after every command. In the
-/// simulated cluster, a durable machine may commit several commands at once, which leaves the
-/// states between them unchecked. Returns the message of the first failed check, and records its
-/// log index in `transcript`.
+/// Replays the transcript on a fresh machine and runs Subject::check after every command. Returns
+/// the message of the first failed check, and records its log index in `transcript`.
+///
+/// This covers states that the simulated cluster leaves unchecked when a durable machine commits
+/// several commands at once.
 std::optional<std::string> check_each_command(Transcript& transcript, const Subject& subject);
 
 /// A running machine, and the metadata that would accompany its snapshot.

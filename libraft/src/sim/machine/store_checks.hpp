@@ -31,7 +31,7 @@ struct Breach {
 struct Crash {
   std::string when;   ///< Describes the event for the report, such as "a restart".
   Index promised{};   ///< The highest durable_index() before the crash.
-  Index inherited{};  ///< The store's applied index when it was last opened.
+  Index inherited{};  ///< The store's applied index at its last opening before the crash.
   bool is_in_restore = false;
   bool is_disk_full = false;
   std::vector<std::string> losses{};
@@ -45,7 +45,7 @@ bool is_index_record(BytesView key);
 class StoreChecks {
  public:
   struct Opened {
-    Index applied;  ///< The index of the commit that the machine has found in its files.
+    Index applied;  ///< The applied index that the store recovered from its files.
     std::optional<Breach> breach;
   };
 
@@ -57,7 +57,8 @@ class StoreChecks {
   }
   /// Checks a store that was just opened after `crash`. Returns an error if load_meta() fails.
   Result<Opened> check_opened(DurableStateMachine& machine, const Crash& crash) const;
-  /// Opens a second state machine on `image` and checks its contents.
+  /// Checks that the store would recover from `crash`. `image` holds the files that the crash would
+  /// leave. A separate state machine is opened on them, so the running one is unaffected.
   std::optional<Breach> check_image(const sandbox::Image& image, Crash crash) const;
 
  private:

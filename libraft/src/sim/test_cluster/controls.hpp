@@ -23,7 +23,8 @@ class Controls {
  public:
   enum class State : std::uint8_t { running, paused, down };
   using Link = std::pair<NodeId, NodeId>;  ///< From, to.
-  /// No packet passes from `side` to `other_side`.
+  /// A network partition. It blocks packets from `side` to `other_side`, and also in the opposite
+  /// direction unless `is_one_way` is set.
   struct Cut {
     std::set<NodeId> side;
     std::set<NodeId> other_side{};  ///< Empty: all other nodes, also those that are added later.

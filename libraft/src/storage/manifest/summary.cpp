@@ -1,4 +1,6 @@
-// RocksDB's manifest has the same framing as its write-ahead log, with these records:
+// Parses a RocksDB manifest and builds a cleaned copy of it in memory; summary.hpp explains why. A
+// manifest is a sequence of records, framed as in RocksDB's write-ahead log. Each record is a list
+// of fields, and each field is a tag and a value:
 //
 //   record := ( tag:varint value )*        layout_of() describes the value of each tag
 #include "storage/manifest/summary.hpp"
@@ -65,8 +67,9 @@ std::string_view layout_of(std::uint64_t tag) {
 
 struct Field {
   std::uint64_t tag = 0;
-  /// The first two components of the field's value, such as a level and a file number. A string
-  /// component is represented by the first varint inside it, such as the WAL number in added_wal.
+  /// The first two parts of the field's value, such as a table's level and file number. If a part
+  /// is a string, this holds the varint at the start of its content. For added_wal, that varint is
+  /// the number of the write-ahead log.
   std::array<std::uint64_t, 2> numbers{};
   Bytes bytes;  ///< The whole encoded field, including its tag.
 };
@@ -163,8 +166,8 @@ class LiveFields {
 
   Fields settings_;  ///< Keyed by tag. The maps below are keyed by file number.
   Fields tables_;
-  /// The added_blob_file field of each live blob file. Its Field::bytes also collects the file's
-  /// later blob_garbage fields. Its Field::numbers[1] counts the blobs that are not yet garbage.
+  /// The live blob files. In each entry, `bytes` holds the file's added_blob_file field followed by
+  /// its blob_garbage fields, and `numbers[1]` counts the file's remaining live blobs.
   Fields blob_files_;
   Fields wals_;
   std::uint64_t oldest_wal_ = 0;
