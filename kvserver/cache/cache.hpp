@@ -30,9 +30,9 @@ struct CacheLimits {
   std::uint64_t data_bytes_max = 0;  ///< This node's limit on the data size; 0 means no limit.
   std::size_t watchers_max = 1024;   ///< The limit on watches and long polls combined.
   raft::Duration default_ttl{0};     ///< For writes without a ttl; 0 means that they never expire.
-  /// The default data limit of cluster version 1, which is higher than the current default.
-  /// limit_for() uses it during an upgrade. It is 0 if the user set `data_bytes_max` explicitly, or
-  /// if there is no limit.
+  /// Cluster version 1 had a higher default data limit. This field holds that old default, for
+  /// limit_for() to use during an upgrade. The field is 0 if the user set `data_bytes_max`
+  /// explicitly, or if the data size is unlimited.
   std::uint64_t former_bytes_max = 0;
   /// Watches and long polls end once the node has had no leader, or a damaged store, for this long.
   raft::Duration cut_off_after = std::chrono::seconds(5);

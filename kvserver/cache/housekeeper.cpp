@@ -176,9 +176,10 @@ asio::awaitable<void> Housekeeper::tick() {
 // is near its size limit. Otherwise reads accumulate in `marks`, which is cleared when full. A lost
 // proposal only makes the policy underestimate the use of some keys.
 //
-// To avoid slowing client reads, the loop pauses so that a proposal is in flight for about 1/20 of
-// the time, or 1/60 while more commands are waiting. Each pause lasts between `marks_interval` and
-// `pause_max`.
+// These proposals can slow client reads. So the loop pauses, and has a proposal in flight for only
+// about 1/20 of the time. Heavy reading can yield several commands at once, which would slow reads
+// further. The share therefore drops to 1/60 while this loop has such commands left to propose.
+// Each pause lasts between `marks_interval` and `pause_max`.
 asio::awaitable<void> Housekeeper::propose_marks() {
   ReadMarks& marks = cache_.read_marks();
   raft::ProposeOptions options(proposal_deadline);

@@ -35,9 +35,10 @@ constexpr std::size_t lookup_bytes = 1024;
 constexpr std::size_t few_keys = Job::small_bytes / lookup_bytes;
 // The approximate size of a key's entry in a list response, excluding its name and value.
 constexpr std::size_t listed_bytes = 64;
-// Limits the bytes of large values that the executor reads inline from an on-disk store, so that it
-// does not stall. At the limit, reads move to other threads until the scheduler's next time slice.
-// Looking up a value's size counts as reading the value, because RocksDB still copies it.
+// Reading large values from an on-disk store can stall the executor. This limits the total bytes of
+// such reads between two time slices of the request scheduler (kv::Scheduler). At the limit, reads
+// move to other threads until the next slice. Looking up a value's size counts as reading the
+// value, because RocksDB still copies it.
 constexpr std::size_t glanced_bytes_max = std::size_t{16} << 20;
 // A disk read of unknown size reserves this many bytes if they are available. A value that fits is
 // then read once, instead of once for its size and again for its content.
@@ -180,9 +181,11 @@ bool has_succeeded(const raft::Result<void>& looked) {
 
 }  // namespace
 
-// Returns the consistency level for a read. If an earlier read's barrier covers this read too
-// (`access.fresh_at` is set), returns `stale` to avoid a second barrier. The exception is a store
-// whose applied index has fallen below `fresh_at`, as can happen while a damaged store is replaced.
+// Returns the consistency level for a read. If an earlier read's barrier covers this read too,
+// `access.fresh_at` holds the log index that the earlier read saw. A store that has applied that
+// index needs no second barrier. The level is then `stale`, which here only skips the barrier.
+// Otherwise the requested level applies. The applied index can fall below `fresh_at` while a
+// damaged store is replaced.
 raft::ReadLevel Cache::level_for(const Access& access) const {
   const bool is_fresh = access.fresh_at && store_.applied() >= *access.fresh_at;
   return is_fresh ? raft::ReadLevel::stale : access.level;

@@ -190,9 +190,9 @@ Cache::Awaitable<Replies> Cache::propose(Access& access, Bytes command, Shape sh
   if (replies->size() != shape.operations || has_failed(replies->back().outcome)) {
     throw refusal_of(*replies);
   }
-  // Report the log index at which the write was executed, not the index of a deduplicated retry. A
-  // successful put, delete or increment returns the execution index in `change_index`. A get or
-  // touch is skipped, because its `change_index` refers to an earlier write.
+  // A deduplicated retry has its own log index, but the client needs the index at which the write
+  // was executed. Take that from the `change_index` of a successful put, delete or increment. Do
+  // not take it from a get or touch, whose `change_index` refers to an earlier write.
   for (std::size_t at = 0; at < replies->size(); ++at) {
     const Reply& reply = (*replies)[at];
     if (reply.outcome < Outcome::found || shape.increments[at]) {

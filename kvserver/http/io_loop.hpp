@@ -10,8 +10,8 @@
 
 namespace kv {
 
-/// An event loop that serves client connections. Call its functions only on the executor of the
-/// service, the application that answers the requests (HttpSetup::service).
+/// An event loop that serves client connections. HttpSetup::service is the application that answers
+/// their requests. Call IoLoop's functions only on that service's executor.
 class IoLoop {
  public:
   /// `threads` is the server's number of I/O threads, each of which runs one IoLoop. If `threads`

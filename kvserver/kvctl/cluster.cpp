@@ -51,8 +51,9 @@ Exit report_comparison(Cache& cache, const Arguments& arguments, Cache::Call cal
     if (ids != "[]" && ids != "-") sentence.append("; ").append(name).append(": ").append(ids);
   }
   report(arguments, sentence, result.as_object());
-  // If the user specified a trusted member, `call.body` is not empty. Unequal stores are then not a
-  // failure, because the members that differ from the trusted member are replacing their stores.
+  // The members have compared their stores. Any verdict but "equal" is a failure, unless the user
+  // named a trusted member (`call.body` is then not empty). In that case, the members that differ
+  // from the trusted one are already replacing their stores.
   const bool is_well = field(result, "verdict") == "equal" || !call.body.empty();
   return is_well ? Exit::success : Exit::unhealthy;
 }

@@ -346,9 +346,9 @@ std::string Joining::advice(const raft::Error& failure) const {
            "as a new member, empty " +
            data_ + " and start this node with --join=HOST:PORT, the --http address of any member";
   }
-  // Suggest --advertise-raft if a timeout may mean that peers cannot reach this node. Any bootstrap
-  // timeout qualifies. A join timeout qualifies only if the error contains this node's address,
-  // which the leader includes when it cannot connect.
+  // A timeout can mean that peers cannot reach this node. A leader that cannot connect to a joining
+  // node puts that node's address in the error. So suggest --advertise-raft after a join timeout
+  // that names this node's address, and after any bootstrap timeout.
   const bool names_address = failure.detail.find(node_.address()) != std::string::npos;
   if (error == raft::Errc::timed_out && (is_founding_ || names_address)) {
     return "; others dial this node at " + node_.address() + ", which --advertise-raft sets";

@@ -340,8 +340,9 @@ void Run::check_leadership(std::uint64_t terms) {
   if (drawn_.loses_replica() || is_uncertain) return;
   if (!is_even && drawn_.where != Where::follower && hands_over()) ++moves;
   // Under overload, leadership may move several times, each time to a slightly faster state
-  // machine. Allow one transfer for each node that could be a step from the first leader to the
-  // current one. With command costs of 100 (first), 97 and 94 (current), that makes two.
+  // machine. So count the nodes that are faster than the first leader, but no faster than the
+  // current one. Allow one transfer for each. For example, leadership that moves through nodes with
+  // command costs of 100, 97 and 94 takes two transfers.
   if (is_even && drawn_.demand == Demand::flood && hands_over() && world_.leader()) {
     const auto cost_on = [&](NodeId id) { return world_.node(id).machine_faults.costs.command; };
     for (const NodeId id : founders_) {

@@ -159,7 +159,7 @@ bool LastingFaults::is_silent(NodeId id) const {
   const auto found = struck_.find(id);
   if (found == struck_.end()) return false;
   // An `undialable` node accepts no connections, so it is silent unless it has dialled the leader.
-  // It may never do so, because it dials the leader only if its own membership lists the leader.
+  // It dials only a leader that its own membership lists. So the silence can be permanent.
   if (found->second.kind == Kind::undialable) return !is_connected_with_leader(id);
   return found->second.kind <= Kind::full;
 }

@@ -80,8 +80,9 @@ class Replacer {
     const auto have_begun = [&] {
       return std::ranges::all_of(hosts, [&](NodeId id) {
         Directory& own = fleet_.directory(id);
-        // The bootstrap fails while a host runs an old data directory that still has the group.
-        // Retry with a restart once the faults are over.
+        // The bootstrap fails while any of the hosts runs an old data directory that still has the
+        // group. A failed group does not retry by itself. So once the faults are over, restart each
+        // host on which the group has failed.
         const replica::HostedGroup* const hosted = own.node.hosted(group);
         if (hosted != nullptr && hosted->failure() && fleet_.is_calm()) fleet_.restart(own);
         const replica::Replica* const replica = own.working(group);

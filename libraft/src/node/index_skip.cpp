@@ -16,8 +16,10 @@ namespace {
 
 constexpr std::size_t copied_at_once = std::size_t{1} << 20;
 
-/// Returns `meta` with its index raised by index_after_skip(). The caller must reset the log to
-/// start after the new index. Until then, the snapshot does not match the log and is not used.
+/// A restored or recovered cluster should not reuse the former cluster's log indexes. So this
+/// returns `meta` with its index set to the higher one that index_after_skip() chooses. The caller
+/// must reset the log to start after the new index. Until then, the snapshot does not match the log
+/// and is not used.
 SnapshotMeta skipped(SnapshotMeta meta) {
   meta.last.index = index_after_skip(meta.last.index, std::chrono::system_clock::now());
   return meta;

@@ -31,8 +31,9 @@ using Items = std::map<std::string, Item>;
 
 struct Image {
   Items items;
-  /// The folder's contents if a later power cut undoes the unsynced file creations, renames and
-  /// removals. Set only if the crash was a process kill.
+  /// Unsynced file creations, renames and removals survive a process kill. A power cut after the
+  /// kill can still undo them. This holds the folder's contents with those changes undone. Set only
+  /// if the crash was a process kill.
   std::optional<Items> with_synced_names{};
   /// Describes the data lost in a power cut, with one sentence for each file.
   std::vector<std::string> losses{};

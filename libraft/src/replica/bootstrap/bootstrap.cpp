@@ -277,10 +277,11 @@ void Bootstrap::answered_claim(const Introduction& introduction) {
     return start_.fail({error, reply.detail});
   }
   if (!gathering_) return;
-  // The next step depends on whether this node is the founder, which writes the first log entry:
+  // If the peer replied that this node is not a member, this node has already failed above. The
+  // next step depends on whether this node is the founder, which writes the first log entry:
   // - A non-founder may adopt the peer's cluster id.
   // - The founder fails if the peer has a log of the group. The group then exists already, with
-  //   this node as a member (a non-member gets `conflict`), and must not be created again.
+  //   this node as a member, and must not be created again.
   if (!is_founder()) {
     if (reply.error == 0 && may_belong_to(theirs)) events_.claimed(theirs);
   } else if (has_log_of(introduction.peer, options_.group)) {

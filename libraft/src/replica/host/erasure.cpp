@@ -48,10 +48,11 @@ std::optional<Error> damage_left(GroupId group, const storage::KvEngine& engine)
   return scanned.error();
 }
 
-// Erases the group's log. This can take two attempts if a table file is corrupt, because the engine
-// drops such a file only after a read has hit the corruption:
-// 1. The first attempt misses corruption in records that log compaction has already deleted.
-// 2. damage_left() reads those records too, and hits the corruption.
+// Erases the group's log. The engine drops a corrupt table file only after a read has hit the
+// corruption. Records that log compaction has deleted can still be in such a file. If the
+// corruption is in those records, erasing takes two attempts:
+// 1. The first attempt does not read the deleted records, so the file stays.
+// 2. damage_left() scans their key range too, and hits the corruption.
 // 3. The second attempt can now drop the file.
 Result<void> erase_log(GroupId group, storage::KvEngine& engine) {
   storage::KvBatch batch;

@@ -60,8 +60,9 @@ class Comparisons {
   void handle(StandingEvent event);
   /// Reports that a snapshot from `source` has begun to arrive.
   void transfer_begun(NodeId source);
-  /// Schedules another comparison if this replica or a peer has an unconfirmed state that came from
-  /// a snapshot transfer.
+  /// State restored from a peer's snapshot may be wrong. It is "unconfirmed" until a comparison of
+  /// the members' digests verifies it. Schedules another comparison if this replica or a peer has
+  /// such a state.
   void seek_confirmation();
 
   /// Asks the leader to have the members compare their state digests at a log index above `after`.

@@ -15,8 +15,9 @@ class NodeHeartbeats {
   /// Registers a group's timing. The shortest intervals of all registered groups apply.
   void serve(const Timing& timing);
 
-  /// Returns the most ticks over which a node with many groups may spread one pass over those
-  /// groups. It is one tick less than the heartbeat interval, to leave a margin, and at least 1.
+  /// Visiting every group on every tick is costly, so a node with many groups visits each only once
+  /// in N ticks. Returns the largest allowed N: the heartbeat interval in ticks, minus one as a
+  /// margin. The result is at least 1.
   std::size_t ticks_per_period() const;
 
   void received(NodeId from, Duration clock, Instant now);

@@ -20,8 +20,8 @@ class PeerWindow {
     std::uint64_t bytes_max;
   };
 
-  /// Returns the window size. A transfer may always have Range::bytes_min bytes in flight, even if
-  /// the window is smaller.
+  /// Returns the limit on snapshot bytes in flight from this peer, for all transfers together. A
+  /// transfer with less than Range::bytes_min in flight may request more despite this limit.
   std::uint64_t bytes() const { return bytes_; }
 
   void written(std::uint64_t chunk_bytes, Duration took, const Range& range) {

@@ -70,9 +70,9 @@ class RetryPace {
                               std::chrono::hours(1));
   }
 
-  /// Whether to cut the peer's backoff short, so that its wait stays within a maximum (`longest`).
-  /// A snapshot can start only when the core requests one. The current request is the last chance
-  /// if the next one could come after that maximum.
+  /// A peer should wait at most `longest` for its next snapshot. But a snapshot can start only when
+  /// the Raft core requests one. Returns true if the core's next request could come too late. The
+  /// caller then cuts the backoff short and serves the current request.
   ///
   /// The wait counts from this peer's own last snapshot, so that snapshots for other peers cannot
   /// extend it for ever.

@@ -314,9 +314,10 @@ std::optional<Breach> StoredMachine::call_on_full_disk(const Trial& trial, Secon
   return cut_power(trial, second, true);
 }
 
-/// Runs the trial's call without a disk space limit, and checks that the store survives a power cut
-/// before, during and after the call. All three are needed for a fair comparison with the full-disk
-/// trial, in which the call may have done none, some or all of its writes.
+/// The control run for call_on_full_disk(). A store that fails there might also fail with free
+/// space. So this runs the same call without a space limit, and checks that the store survives a
+/// power cut. On a full disk, the call may do none, some or all of its writes. To match those
+/// cases, this checks a power cut before, during and after the call.
 std::optional<Breach> StoredMachine::call_with_space(const Trial& trial, Second& second) {
   Crash crash{cut_after_kill, second.promised, second.found};
   if (auto breach = checks_.check_image(second.folder.after_power_cut(), crash)) return breach;

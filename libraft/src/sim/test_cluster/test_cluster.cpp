@@ -202,9 +202,10 @@ void TestCluster::Impl::spawn(NodeId id, bool is_awaited, Function function) {
 }
 
 void TestCluster::Impl::end_tasks() {
-  // Destroy the `at_each_start` functions inside a new task, which end_all() unwinds. The
-  // destructors of their captures may call the cluster, and such calls are harmless no-ops in an
-  // unwinding task.
+  // Objects captured by the `at_each_start` functions may call the cluster from their destructors.
+  // After close(), such a call would throw from a destructor and terminate the process. In an
+  // unwinding task, it does nothing. So move the functions into a new task, which destroys them
+  // when end_all() unwinds it.
   if (!at_each_start.empty()) tasks.spawn({}, false, [last = std::exchange(at_each_start, {})] {});
   tasks.end_all();
   tasks.close();

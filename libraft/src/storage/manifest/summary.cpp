@@ -67,9 +67,10 @@ std::string_view layout_of(std::uint64_t tag) {
 
 struct Field {
   std::uint64_t tag = 0;
-  /// The first two parts of the field's value, such as a table's level and file number. If a part
-  /// is a string, this holds the varint at the start of its content. For added_wal, that varint is
-  /// the number of the write-ahead log.
+  /// A field's value is a sequence of parts (see layout_of()). This holds one number for each of
+  /// the first two parts:
+  /// - For a numeric part, the number itself, such as a table's level or file number.
+  /// - For a string, the varint that starts its content, such as the log number in added_wal.
   std::array<std::uint64_t, 2> numbers{};
   Bytes bytes;  ///< The whole encoded field, including its tag.
 };
