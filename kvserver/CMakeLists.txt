@@ -63,6 +63,12 @@ target_compile_options(kvserver_http PRIVATE
 
 add_executable(kvserver main.cpp)
 target_link_libraries(kvserver PRIVATE kvserver_http libraft::raft libraft_flags)
+if(CMAKE_INTERPROCEDURAL_OPTIMIZATION AND CMAKE_CXX_COMPILER_ID STREQUAL "GNU" AND
+   CMAKE_CXX_COMPILER_VERSION VERSION_LESS 13)
+  # With a profile, g++ 12 unrolls the move of a small_vector<T, 1> at link time, and warns about a
+  # second element in the inline buffer. That code never runs: two elements are always on the heap.
+  target_link_options(kvserver PRIVATE -Wno-stringop-overflow -Wno-stringop-overread)
+endif()
 
 add_subdirectory(clients)
 

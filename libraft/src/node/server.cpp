@@ -193,7 +193,9 @@ Result<Index> RealPort::backup(const std::string& path, Time until) {
 // Off the executor, Group::status() may not show a call that has just returned.
 Status RealPort::status(Duration wait) {
   if (is_own_thread()) return group_->status();
-  auto exact = asio::post(node_->executor(), asio::use_future([this] { return group_->status(); }));
+  std::packaged_task<Status()> read([this] { return group_->status(); });
+  std::future<Status> exact = read.get_future();
+  asio::post(node_->executor(), [task = std::move(read)]() mutable { task(); });
   return exact.wait_for(wait) == std::future_status::ready ? exact.get() : group_->status();
 }
 
