@@ -59,6 +59,8 @@ def slow_snapshot(cluster):
         """Each connection begins a transfer, which drops the chunks that are under way."""
         return "both nodes have dialled at once" if connections() > connected + 1 else None
 
+    # The leader leaves a connection out of its log if it has logged one within the last second.
+    time.sleep(1)
     connected = connections()
     with Stalls(cluster) as stalls, cluster.network.throttling(1.6 * MBIT):
         if is_deposed():
