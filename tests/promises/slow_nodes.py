@@ -52,28 +52,26 @@ def slow_snapshot(cluster):
         status = leader.status()
         return (status["leader"], status["term"]) != (leader.number, term)
 
-    def connections():
-        return leader.logged().count(f"connected with node {follower.number} ")
+    def is_connected(node, peer):
+        page = node.ask("GET", "/metrics").body.decode()
+        return f'raft_peer_connected{{peer="{peer.number}"}} 1' in page
 
-    def is_reconnected():
-        """Each connection begins a transfer, which drops the chunks that are under way."""
-        return "both nodes have dialled at once" if connections() > connected + 1 else None
-
-    # The leader leaves a connection out of its log if it has logged one within the last second.
-    time.sleep(1)
-    connected = connections()
     with Stalls(cluster) as stalls, cluster.network.throttling(1.6 * MBIT):
         if is_deposed():
             raise Inconclusive("there was an election before the links were slow")
-        follower.start()
+        # If both nodes dial, the connection from the smaller id replaces the other one. That would
+        # restart the transfer and drop the chunks under way, so only the smaller id may dial.
+        with cluster.network.refusing_dials_to(min(leader.number, follower.number)):
+            follower.start()
+            cluster.wait(lambda: is_connected(leader, follower) and is_connected(follower, leader),
+                         "the follower is connected")
         cluster.wait(lambda: cluster.network.carried - before > allowed or is_deposed()
                      or follower.metric("raft_snapshots_installed_total"), "it has the snapshot")
         carried = cluster.network.carried - before
         promises.SLOW_LINK.check_timing(not is_deposed(), "it is deposed", stalls.excuse)
         # The receiver rightly asks again for a chunk whose sender has stalled.
         evidence = f"{carried} bytes were sent for a snapshot of {size}"
-        promises.SLOW_LINK.check_timing(carried <= allowed, evidence,
-                                        lambda: is_reconnected() or stalls.excuse())
+        promises.SLOW_LINK.check_timing(carried <= allowed, evidence, stalls.excuse)
 
 
 def slow_disk(cluster):

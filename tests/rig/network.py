@@ -37,6 +37,7 @@ class Network:
     def __init__(self):
         self.changed = threading.Condition()
         self.held, self.delays, self.sockets, self.listeners = set(), {}, set(), []
+        self.undialable = None  # A node's id.
         self.rate, self.free_at = None, {}
         # Lasting limits by link: bytes a second, and seconds by which each byte is late.
         self.rates, self.latencies = {}, {}
@@ -65,6 +66,15 @@ class Network:
             with self.changed:
                 self.held = set()
                 self.changed.notify_all()
+
+    @contextlib.contextmanager
+    def refusing_dials_to(self, number):
+        """That node keeps its connections, and can dial the others."""
+        self.undialable = number
+        try:
+            yield
+        finally:
+            self.undialable = None
 
     @contextlib.contextmanager
     def delaying(self, seconds_by_link):
@@ -120,6 +130,8 @@ class Network:
 
     def relay(self, near, number, port):
         with near, socket.socket() as far, contextlib.suppress(OSError, struct.error):
+            if number == self.undialable:
+                return
             dialler, hello = self.identify(near)
             far.connect((HOST, port))
             for end in (near, far):
