@@ -63,6 +63,7 @@ std::string read_input(std::FILE* input) {
 
 std::string read_file(const std::string& name) {
   const auto close = [](std::FILE* file) { std::fclose(file); };
+  // NOLINTNEXTLINE(clang-analyzer-unix.Stream): the unique_ptr closes the file.
   const std::unique_ptr<std::FILE, decltype(close)> file(std::fopen(name.c_str(), "rb"), close);
   if (!file) throw unreadable_input();
   return read_input(file.get());

@@ -264,6 +264,7 @@ std::optional<Breach> StoredMachine::run_trial(const Trial& trial, std::uint64_t
   Second second{*(*made)->as_durable_machine(), folder, {}, {}};
   std::optional<Breach> breach;
   const auto tried = replica::guarded(Errc::machine_failed, "it", [&]() -> Result<void> {
+    // NOLINTNEXTLINE(clang-analyzer-core.NonNullParamChecker): open() returns a durable machine.
     const auto opened = checks_.check_opened(second.machine, {"a kill"});
     if (!opened) return {};
     breach = opened->breach;
