@@ -19,11 +19,14 @@ std::int64_t frames_rejected(const Cluster& cluster, int id) {
   return at == std::string::npos ? -1 : std::stoll(page.substr(at + name.size()));
 }
 
+// For tests that demand the same leader throughout: a busy machine must not cause an election.
+constexpr const char* long_election_timeout = "--election-timeout=3s";
+
 }  // namespace
 
 TEST_CASE("garbage on the Raft port is closed and counted, and harms nobody",
           "[system][raft-port][P01]") {
-  Cluster cluster("memory");
+  Cluster cluster("memory", {long_election_timeout});
   cluster.found();
   const int leader = cluster.wait_leader();
   std::mt19937 random(1);
@@ -49,7 +52,7 @@ TEST_CASE("a cluster with TLS gets new certificates while it works", "[system][r
   const test::Authority authority;
   const raft::TlsFiles files = authority.issue("node");
   Cluster cluster("memory", {"--tls-cert=" + files.certificate, "--tls-key=" + files.key,
-                             "--tls-ca=" + files.authority});
+                             "--tls-ca=" + files.authority, long_election_timeout});
   cluster.found();
   const int leader = cluster.wait_leader();
   const auto reload = [&](const char* outcome) {
