@@ -46,7 +46,7 @@ class Lint(unittest.TestCase):
         result = subprocess.run(["python3", "tests/lint/run", *files], cwd=self.root,
                                 text=True, capture_output=True)
         self.assertEqual(result.returncode, exit_code, result.stdout + result.stderr)
-        return result.stdout
+        return result.stdout + result.stderr
 
     def test_a_clean_result_holds_until_an_included_file_changes(self):
         self.assertIn("1 files checked", self.lint(0))
@@ -92,6 +92,11 @@ class Lint(unittest.TestCase):
         self.write("tests/null.cpp", "int f() { int* p = nullptr; return *p; }\n")
         self.lint(0)
         self.assertIn("NullDereference", self.lint(1, "--analyser"))
+
+    def test_an_exempt_path_that_does_not_exist_is_an_error(self):
+        listed = (self.root / "tests/lint/exempt").read_text()
+        self.write("tests/lint/exempt", listed + "kvserver/moved.cpp\ngone/*\n")
+        self.assertIn("do not exist: kvserver/moved.cpp gone/*\n", self.lint(1, "kvserver/old.sh"))
 
     def test_a_mistyped_name_is_an_error(self):
         self.lint(2, "kvserver/nwe.cpp")
