@@ -1,5 +1,6 @@
 # What earlier releases stored and offered, against today's library and server.
 find_program(python python3 REQUIRED)
+# The releases that have examples and stored data of the library.
 set(releases aa8bf2e c412ef1 b8cf9d4 9ee54bd 8814f5e c03c8b7 8d9fa19 c28e5aa)
 # ports_RELEASE names the first release whose stored clusters have the same ports.
 foreach(release ${releases})
@@ -7,6 +8,7 @@ foreach(release ${releases})
 endforeach()
 set(ports_8d9fa19 8814f5e)
 set(ports_c28e5aa c03c8b7)
+set(ports_c80228f 8814f5e)
 
 # compat_program(NAME SOURCE LIBRARY...) makes a program of a user of the library. Those that include
 # <libraft/raft.hpp> share it precompiled; in the others it would hide a missing include.
@@ -43,7 +45,8 @@ add_dependencies(raft_tests compat_programs)
 raft_test(compat_test USES libraft::raft libraft::sim
   SOURCES interface_test.cpp interface_b8cf9d4_test.cpp interface_9ee54bd_test.cpp
           interface_8814f5e_test.cpp interface_c03c8b7_test.cpp interface_8d9fa19_test.cpp
-          interface_c28e5aa_test.cpp examples/c28e5aa/frameworks/with_catch2.cpp)
+          interface_c28e5aa_test.cpp interface_c80228f_test.cpp
+          examples/c28e5aa/frameworks/with_catch2.cpp)
 raft_test(compat_core_test USES libraft::core
   SOURCES core_9ee54bd_test.cpp core_8814f5e_test.cpp core_c03c8b7_test.cpp)
 
@@ -120,13 +123,13 @@ endif()
 add_dependencies(compat_programs kvserver)
 set(server $<TARGET_FILE:kvserver>)
 
-foreach(release ${releases})
+foreach(release ${releases} c80228f)
   compat_test(opens.${release} stored.${ports_${release}} opens.py QUICK ${server} ${release})
 endforeach()
-# The checks of c28e5aa include all those from c412ef1 on, and one of them starts a stored node.
+# The checks of c80228f include all those from c412ef1 on, and one of them starts a stored node.
 compat_test(surface.aa8bf2e own surface.py ${server} aa8bf2e)
-compat_test(surface.c28e5aa stored.b8cf9d4 surface.py ${server} c28e5aa)
-compat_test(kvctl.c28e5aa own kvctl_surface.py ${server} $<TARGET_FILE:kvctl>)
+compat_test(surface.c80228f stored.b8cf9d4 surface.py ${server} c80228f)
+compat_test(kvctl.c80228f own kvctl_surface.py ${server} $<TARGET_FILE:kvctl>)
 
 # The program in C++ gets a copy of cache.hpp alone, and no library but those that the manual names.
 set(clients ${PROJECT_SOURCE_DIR}/kvserver/clients)
@@ -175,11 +178,11 @@ endfunction()
 compat_rolling(c412ef1 rocksdb)
 compat_rolling(b8cf9d4 memory)
 compat_rolling(9ee54bd memory rocksdb)
-compat_rolling(c28e5aa memory rocksdb)
+compat_rolling(c80228f memory rocksdb)
 foreach(store memory rocksdb)
-  compat_test(mixed.c28e5aa.${store} own
-    mixed.py ${server} c28e5aa ${CMAKE_CURRENT_BINARY_DIR}/c28e5aa/kvserver ${store})
-  set_property(TEST ${test_prefix}compat.mixed.c28e5aa.${store} PROPERTY FIXTURES_REQUIRED c28e5aa)
+  compat_test(mixed.c80228f.${store} own
+    mixed.py ${server} c80228f ${CMAKE_CURRENT_BINARY_DIR}/c80228f/kvserver ${store})
+  set_property(TEST ${test_prefix}compat.mixed.c80228f.${store} PROPERTY FIXTURES_REQUIRED c80228f)
 endforeach()
 compat_test(converts.previous stored.aa8bf2e
   converts.py previous ${server} ${CMAKE_CURRENT_BINARY_DIR}/c412ef1/kvserver)

@@ -1,8 +1,9 @@
 #!/usr/bin/env -S python3 -B
-"""make_fixtures.py KVSERVER LIBRARY_USER GROUPS_USER RELEASE: freezes what that release stores.
+"""make_fixtures.py KVSERVER [LIBRARY_USER GROUPS_USER] RELEASE: freezes what a release stores.
 
 The programs are built with the release. Fixtures that exist in fixtures/RELEASE are left alone.
-For each store there are these clusters:
+With KVSERVER alone, only the compacted clusters are made, which is enough without a new format.
+Otherwise there are these clusters for each store:
 
 plain      has no snapshot file and a log with table files, and was stopped in order
 compacted  has snapshots, a shortened log and a member that began with a snapshot, and was killed
@@ -61,7 +62,8 @@ MAX_DATA = 48 << 10
 KEY_OVERHEAD = 128  # A key with a ttl counts this and its own length twice.
 COST = 1024  # Of each evictable key, against MAX_DATA.
 # A release's stored clusters of kvserver take 80 ports from this one on.
-FIRST_PORTS = {"8814f5e": 24700, "c03c8b7": 24780, "8d9fa19": 24700, "c28e5aa": 24780}
+FIRST_PORTS = {"8814f5e": 24700, "c03c8b7": 24780, "8d9fa19": 24700, "c28e5aa": 24780,
+               "c80228f": 24700}
 
 
 def text(data):
@@ -546,16 +548,21 @@ def begin_to_join(node, member, contact, flags):
     wait_for([node], lambda: member.raft.encode() in identity.read_bytes(), "it joins", 20)
 
 
-def main(binary, library_user, groups_user, release):
-    out = FIXTURES / release
+def make_for_each_store(binary, release, shape):
+    out, first_port = FIXTURES / release, FIRST_PORTS[release]
     out.mkdir(exist_ok=True)
-    first_port = FIRST_PORTS[release]
+    for at, store in enumerate(("memory", "rocksdb")):
+        if not (out / f"{store}-{shape}.json").exists():
+            port = first_port + 20 * at + 10 * (shape == "compacted")
+            make(binary, release, store, shape, port, first_port + 48 + 10 * at, out)
+
+
+def make_all(binary, library_user, groups_user, release):
+    out, first_port = FIXTURES / release, FIRST_PORTS[release]
+    for shape in ("plain", "compacted"):
+        make_for_each_store(binary, release, shape)
     for at, store in enumerate(("memory", "rocksdb")):
         edges_port = first_port + 40 + 10 * at
-        for offset, shape in ((0, "plain"), (10, "compacted")):
-            if not (out / f"{store}-{shape}.json").exists():
-                port = first_port + 20 * at + offset
-                make(binary, release, store, shape, port, edges_port + 8, out)
         if not (out / f"{store}-edges.json").exists():
             make_edges(binary, release, store, edges_port, out)
         if VERSIONS[release] >= 2 and not (out / f"{store}-cache.json").exists():
@@ -576,4 +583,9 @@ def main(binary, library_user, groups_user, release):
 
 
 if __name__ == "__main__":
-    main(*sys.argv[1:]) if len(sys.argv) == 5 else sys.exit(__doc__)
+    if len(sys.argv) == 3:
+        make_for_each_store(*sys.argv[1:], "compacted")
+    elif len(sys.argv) == 5:
+        make_all(*sys.argv[1:])
+    else:
+        sys.exit(__doc__)
