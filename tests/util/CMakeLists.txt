@@ -5,5 +5,6 @@ raft_test(util_test QUICK SOURCES
   histogram_test.cpp
   log_test.cpp
   log_throttle_test.cpp
+  shared_mutex_test.cpp
   text_test.cpp
-  USES raft_util)
+  USES raft_util Threads::Threads)
