@@ -40,4 +40,9 @@ TEST_CASE("an entry weighs its payload and a share for its header", "[protocol][
   CHECK(size_of(with(membership_at(std::string(100, 'a')))) > empty + 100);
 }
 
+// Batches are cut by this size, so the run of a seed depends on it.
+TEST_CASE("a member weighs the same with every standard library", "[protocol][entry]") {
+  CHECK(size_of(with(membership_at(""))) == size_of(with(Noop{})) + 96);
+}
+
 }  // namespace raft::entry_cases

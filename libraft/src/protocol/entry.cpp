@@ -5,6 +5,8 @@ namespace {
 
 // About what the entry's own fields and the pointers to it take in memory.
 constexpr std::size_t header_bytes = 64;
+// Not sizeof(Member), which differs between standard libraries and would change a seed's run.
+constexpr std::size_t member_bytes = 96;
 
 std::size_t size_of(const Noop&) { return 0; }
 std::size_t size_of(const Compare&) { return 0; }
@@ -14,7 +16,7 @@ std::size_t size_of(const Command& command) { return command.client.size() + com
 std::size_t size_of(const MembershipPtr& membership) {
   std::size_t bytes = membership->outgoing.size() * sizeof(NodeId);
   for (const Member& member : membership->members) {
-    bytes += sizeof(Member) + member.address.size() + member.attributes.size();
+    bytes += member_bytes + member.address.size() + member.attributes.size();
   }
   return bytes;
 }
