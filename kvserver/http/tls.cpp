@@ -57,7 +57,10 @@ raft::Result<void> load_pem(std::string_view what, const std::string& file, Load
   std::error_code no_size;
   const bool is_too_large = std::filesystem::file_size(file, no_size) > pem_bytes_max && !no_size;
   boost::system::error_code error;
-  if (!is_too_large && !load(error)) return {};
+  if (!is_too_large) {
+    load(error);
+    if (!error) return {};
+  }
   std::string text = "cannot use the ";
   text.append(what).append(" '").append(file).append("': ");
   text.append(is_too_large ? "it is larger than 1MiB" : cause_in(file, what == "key", error));
@@ -65,8 +68,7 @@ raft::Result<void> load_pem(std::string_view what, const std::string& file, Load
 }
 
 raft::Result<void> load_authority(context& tls, const std::string& file) {
-  return load_pem("authority", file,
-                  [&](auto& error) { return tls.load_verify_file(file, error); });
+  return load_pem("authority", file, [&](auto& error) { tls.load_verify_file(file, error); });
 }
 
 // `tls` has loaded the file `certificate`.
@@ -77,9 +79,8 @@ raft::Result<void> load_key(context& tls, const std::string& certificate, const 
   // A context without a certificate takes any key.
   context holder(context::tls_server);
   holder.set_password_callback([](auto, auto) { return std::string(); });
-  const auto loaded = load_pem("key", key, [&](auto& error) {
-    return holder.use_private_key_file(key, context::pem, error);
-  });
+  const auto loaded = load_pem(
+      "key", key, [&](auto& error) { holder.use_private_key_file(key, context::pem, error); });
   if (!loaded) return loaded.error();
   EVP_PKEY* const secret = ::SSL_CTX_get0_privatekey(holder.native_handle());
   if (::X509_check_private_key(own, secret) == 1 &&
@@ -142,9 +143,8 @@ raft::Result<HttpTls> read_server_tls(const std::string& certificate, const std:
   tls->set_options(context::default_workarounds | context::no_tlsv1 | context::no_tlsv1_1);
   // Else OpenSSL would ask at the terminal.
   tls->set_password_callback([](auto, auto) { return std::string(); });
-  auto loaded = load_pem("certificate", certificate, [&](auto& error) {
-    return tls->use_certificate_chain_file(certificate, error);
-  });
+  auto loaded = load_pem("certificate", certificate,
+                         [&](auto& error) { tls->use_certificate_chain_file(certificate, error); });
   if (!loaded) return loaded.error();
   loaded = load_key(*tls, certificate, key);
   if (!loaded) return loaded.error();

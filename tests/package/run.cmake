@@ -128,6 +128,7 @@ elseif(WAY STREQUAL abi)
   file(WRITE ${work}/newer/boost/version.hpp "#include_next <boost/version.hpp>
        #undef BOOST_LIB_VERSION\n#define BOOST_LIB_VERSION \"1_999\"\n")
   expect_link(node.cc boost_1_999 ${CXX} -I${work}/newer)
+  # BOOST_ASIO_NO_DEPRECATED should match too, but a tag would refuse programs that work.
   expect_link(node.cc "" ${CLANG} -O1 -DNDEBUG -DBOOST_ASIO_NO_DEPRECATED
               -DBOOST_ASIO_RECYCLING_ALLOCATOR_CACHE_SIZE=2)
 

@@ -63,17 +63,13 @@ Result<void> Listener::bind(const Address& address) {
 
 error_code Listener::bind(const Tcp::endpoint& endpoint, error_code& error) {
   acceptor_.close(error);
-  if (acceptor_.open(endpoint.protocol(), error)) {
-    return error;
-  }
+  // With BOOST_ASIO_NO_DEPRECATED these calls return nothing.
+  acceptor_.open(endpoint.protocol(), error);
   // Without it a restarted node could not listen while connections of its last life linger.
-  if (acceptor_.set_option(Tcp::acceptor::reuse_address(true), error)) {
-    return error;
-  }
-  if (acceptor_.bind(endpoint, error)) {
-    return error;
-  }
-  return acceptor_.listen(Tcp::acceptor::max_listen_connections, error);
+  if (!error) acceptor_.set_option(Tcp::acceptor::reuse_address(true), error);
+  if (!error) acceptor_.bind(endpoint, error);
+  if (!error) acceptor_.listen(Tcp::acceptor::max_listen_connections, error);
+  return error;
 }
 
 void Listener::accept_next() {

@@ -8,6 +8,7 @@ set(BUILD_SHARED_LIBS ON)
 set(CMAKE_CXX_VISIBILITY_PRESET hidden)
 set(CMAKE_VISIBILITY_INLINES_HIDDEN ON)
 add_compile_options(-Wall -Wextra -Werror -fno-rtti)
+add_compile_definitions(BOOST_ASIO_NO_DEPRECATED)
 
 # It has a module and a header with the names of libraft's, and its own find module.
 set(own ${PROJECT_BINARY_DIR}/own)
