@@ -24,11 +24,24 @@ write_basic_package_version_file(
 install(FILES ${PROJECT_BINARY_DIR}/libraft-config.cmake
               ${PROJECT_BINARY_DIR}/libraft-config-version.cmake
               ${PROJECT_SOURCE_DIR}/libraft/cmake/libraft-boost.cmake
+              ${PROJECT_SOURCE_DIR}/libraft/cmake/libraft-inspect.cmake
               ${PROJECT_SOURCE_DIR}/libraft/cmake/libraft-rocksdb.cmake
         DESTINATION ${package_dir} COMPONENT libraft)
+install(DIRECTORY ${PROJECT_SOURCE_DIR}/libraft/cmake/rocksdb-probe
+        DESTINATION ${package_dir} COMPONENT libraft)
 
-# A pkg-config file finds its prefix from where it lies, so that the tree can be moved.
-file(RELATIVE_PATH prefix_from_pc /${CMAKE_INSTALL_LIBDIR}/pkgconfig /)
+if(IS_ABSOLUTE ${CMAKE_INSTALL_LIBDIR})
+  set(pc_prefix ${CMAKE_INSTALL_PREFIX})
+else()
+  # A pkg-config file finds its prefix from where it lies, so that the tree can be moved.
+  file(RELATIVE_PATH pc_prefix /${CMAKE_INSTALL_LIBDIR}/pkgconfig /)
+  string(PREPEND pc_prefix [[${pcfiledir}/]])
+endif()
+set(pc_includedir [[${prefix}]])
+set(pc_libdir [[${prefix}]])
+# An absolute folder replaces the prefix.
+cmake_path(APPEND pc_includedir ${CMAKE_INSTALL_INCLUDEDIR})
+cmake_path(APPEND pc_libdir ${CMAKE_INSTALL_LIBDIR})
 function(libraft_install_pc name library requires)
   configure_file(${PROJECT_SOURCE_DIR}/libraft/cmake/libraft-cpp.pc.in
                  ${PROJECT_BINARY_DIR}/${name}.pc @ONLY)

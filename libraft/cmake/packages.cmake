@@ -22,19 +22,25 @@ macro(libraft_require package debian_packages)
 endmacro()
 
 libraft_choose_boost(GLOBAL)
-if(NOT TARGET libraft::boost)
+if(NOT TARGET libraft::boost OR (libraft_boost_release AND libraft_boost_release VERSION_LESS 1.81))
   libraft_report_missing("Boost 1.81"
-    "libboost1.81-dev (or libboost-dev where that is 1.81 or newer)")
+    "libboost1.81-dev (or libboost-dev where that is 1.81 or newer)"
+    "If your project has a target for Boost, name it in LIBRAFT_BOOST_TARGET.")
 endif()
 # All our targets read this Boost, and never another one that the compiler finds by itself.
-target_include_directories(libraft_flags SYSTEM INTERFACE ${Boost_INCLUDE_DIRS})
-if(NOT PROJECT_IS_TOP_LEVEL)  # The parent's target may also define macros that configure Asio.
+if(NOT LIBRAFT_BOOST_TARGET)
+  target_include_directories(libraft_flags SYSTEM INTERFACE ${Boost_INCLUDE_DIRS})
+endif()
+# The parent's target may also define macros that configure Asio.
+if(LIBRAFT_BOOST_TARGET OR NOT PROJECT_IS_TOP_LEVEL)
   target_link_libraries(libraft_flags INTERFACE libraft::boost)
 endif()
 
 libraft_choose_rocksdb(GLOBAL)
-if(NOT TARGET libraft::rocksdb)
-  libraft_report_missing(RocksDB "librocksdb-dev"
+if(libraft_rocksdb_refusal)
+  message(FATAL_ERROR "${libraft_rocksdb_refusal}")
+elseif(NOT TARGET libraft::rocksdb)
+  libraft_report_missing(RocksDB "librocksdb-dev" "${RocksDB_NOT_FOUND_MESSAGE}\n"
     "If your project has a target for RocksDB, name it in LIBRAFT_ROCKSDB_TARGET. "
     "LIBRAFT_STATIC_ROCKSDB rules out a shared library.")
 endif()

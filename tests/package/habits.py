@@ -15,8 +15,11 @@ class Habit(NamedTuple):
     generator: str = "Ninja"
     configures_twice: bool = False
     refusal: str = ""  # CMake must fail with this text.
+    says: Sequence[str] = ()  # Each pattern matches CMake's output once.
+    omits: Sequence[str] = ()
     has: Sequence[str] = ()  # Each pattern matches a command of the default build.
     lacks: Sequence[str] = ()
+    parses: str = ""  # The compiler checks the syntax with the one command that matches.
     installs: str = ""  # The only folder that the project's installation makes.
     runs: Sequence[str] = ()  # A target to build and run, and its arguments.
     typed: str = ""
@@ -49,6 +52,26 @@ def rocksdb_tree(version: str) -> dict[str, str]:
         target_link_libraries(ldb rocksdb)"""}
 
 
+def boost_header(version: str) -> dict[str, str]:
+    return {"own/boost/version.hpp": f'#define BOOST_LIB_VERSION "{version}"\n'}
+
+
+def named_target(package: str, headers: str) -> str:
+    return f"""add_library(own_{package} INTERFACE)
+               target_include_directories(own_{package} INTERFACE {headers})
+               set(LIBRAFT_{package.upper()}_TARGET own_{package})\n"""
+
+
+def plugin(links: str, wrapper_links: str) -> str:
+    """A shared library, beside a tool that links the static RocksDB."""
+    return f"""add_library(wrapper STATIC counter.cpp)
+               target_link_libraries(wrapper PRIVATE {wrapper_links})
+               add_library(plugin SHARED server.cpp)
+               target_link_libraries(plugin PRIVATE wrapper {links})
+               add_executable(tool server.cpp)
+               target_link_libraries(tool PRIVATE RocksDB::rocksdb)"""
+
+
 BOOST_TREE = """
     foreach(name headers asio smart_ptr)
       add_library(boost_${name} INTERFACE)
@@ -57,9 +80,11 @@ BOOST_TREE = """
     endforeach()
     set(CMAKE_DISABLE_FIND_PACKAGE_Boost ON)"""
 FINDS = "find_package(RocksDB REQUIRED)"
+FINDS_ARCHIVE = "find_library(ROCKSDB_LIBRARIES librocksdb.a REQUIRED)\n"
 ADDS_TREE = "add_subdirectory(${HABIT}/own own EXCLUDE_FROM_ALL)"
 NO_RTTI = "add_compile_options(-fno-rtti)"
 LINKS_OWN = [r"-o program .*libraft-cpp\.a.*libown\.a"]
+COMPLETE_ARCHIVE = [r"-o program .*librocksdb\.a .*zstd"]
 SYSTEM_ROCKSDB = ["/usr/[^ ]*librocksdb"]
 
 HABITS = [
@@ -89,6 +114,17 @@ HABITS = [
           target_link_libraries(own PUBLIC libraft::raft)
           install(TARGETS own EXPORT own)
           install(EXPORT own DESTINATION share)""", has=["libraft-cpp-sim", "libraft-cpp-core"]),
+    Habit("the policies of CMake 2.8", INSTALLED, """
+          if(CMAKE_VERSION VERSION_LESS 4)  # Later versions have dropped them.
+            cmake_policy(VERSION 2.8.12)
+          endif()""", has=[r"librocksdb\.so"], omits=["Warning"]),
+    Habit("an absolute folder for libraries", CONTAINED, """
+          set(LIBRAFT_INSTALL ON)
+          set(CMAKE_INSTALL_PREFIX /own)
+          set(CMAKE_INSTALL_LIBDIR /other/lib)""", """
+          execute_process(COMMAND pkg-config --cflags --libs libraft/libraft-cpp-sim.pc
+                          WORKING_DIRECTORY ${CMAKE_BINARY_DIR})""",
+          says=["-I/own/include ", "-L/other/lib "]),
 
     # RocksDB and Boost
     Habit("a find module that sets variables", before=FINDS, files=find_module(),
@@ -123,6 +159,43 @@ HABITS = [
           refusal="RocksDB 8.5.0 can lose data"),
     Habit("another RocksDB than the archive's", INSTALLED, ADDS_TREE, files=rocksdb_tree("99.1.0"),
           refusal="but this project uses 99.1"),
+    Habit("a plugin, and a tool with the static RocksDB", CONTAINED, FINDS,
+          plugin("libraft::raft", ""), has=[r"-o libplugin.*librocksdb\.so"]),
+    Habit("a plugin that links libraft indirectly", INSTALLED, FINDS,
+          plugin("", "libraft::raft"), has=[r"-o libplugin.*librocksdb\.so"]),
+    Habit("a plugin that contains the static RocksDB", INSTALLED, FINDS,
+          plugin("libraft::raft", "RocksDB::rocksdb"), lacks=[r"librocksdb\.so"]),
+    Habit("a bare archive in a variable", INSTALLED, FINDS_ARCHIVE, has=COMPLETE_ARCHIVE),
+    Habit("a bare archive that is cached after libraft", CONTAINED, after=FINDS_ARCHIVE,
+          configures_twice=True, has=COMPLETE_ARCHIVE),
+    Habit("a bare archive, and its own targets before and after libraft", CONTAINED,
+          FINDS_ARCHIVE + imported("Snappy::snappy"),
+          imported("RocksDB::rocksdb") + imported("zstd::zstd"),
+          has=[r"librocksdb\.a"], lacks=[r"lib(rocksdb|zstd)\.so"]),
+    Habit("an optional libraft beside an unbuilt RocksDB", INSTALLED, """
+          set(ROCKSDB_LIBRARY ${HABIT}/libown.a)
+          find_package(libraft QUIET)
+          message(STATUS "found: ${libraft_FOUND}, ${libraft_NOT_FOUND_MESSAGE}")
+          unset(ROCKSDB_LIBRARY)""", says=["found: 0, .* is not built yet"]),
+    Habit("asking for the static RocksDB after pkg-config", INSTALLED, """
+          find_package(PkgConfig REQUIRED)
+          pkg_check_modules(ROCKSDB REQUIRED rocksdb)
+          set(LIBRAFT_STATIC_ROCKSDB ON)""", has=COMPLETE_ARCHIVE, lacks=[r"librocksdb\.so"]),
+    Habit("reading the results of libraft's search", INSTALLED,
+          after='message(STATUS "found: ${RocksDB_FOUND}, ${RocksDB_VERSION}")',
+          says=[r"found: 1, \d+\.\d+"]),
+    Habit("requiring every search for RocksDB to succeed", INSTALLED,
+          "set(CMAKE_REQUIRE_FIND_PACKAGE_RocksDB ON)", has=SYSTEM_ROCKSDB),
+    Habit("a RocksDB that lacks a dependency", before="set(RocksDB_DIR ${HABIT})",
+          files={"RocksDBConfig.cmake": "include(CMakeFindDependencyMacro)\nfind_dependency(Zip9)"},
+          refusal="Zip9"),
+    Habit("headers that the build will make, in a variable", CONTAINED,
+          imported("rocksdb") + "set(ROCKSDB_INCLUDE_DIRS ${CMAKE_BINARY_DIR}/later)",
+          has=["build/later.*rocks_engine"]),
+    Habit("headers that the build will make, in targets", CONTAINED,
+          named_target("rocksdb", "${CMAKE_BINARY_DIR}/later")
+          + named_target("boost", "${CMAKE_BINARY_DIR}/boost") + "set(Boost_INCLUDE_DIRS /other)",
+          has=["build/later.*rocks_engine", "build/boost.*raft_net"], lacks=[" /other"]),
     Habit("Boost in its tree", INSTALLED, BOOST_TREE, has=[r"OWN_asio.*program\.dir"]),
     Habit("Boost in its tree", CONTAINED, BOOST_TREE,
           has=["OWN_asio.*raft_net", "OWN_smart_ptr.*raft_storage"]),
@@ -132,8 +205,25 @@ HABITS = [
           files={"boost/file": ""}, has=["spaces/boost.*raft_net"]),
     Habit("an old Boost", before="find_package(Boost)\nset(Boost_VERSION_STRING 1.74.0)",
           refusal="libraft needs Boost 1.81"),
+    Habit("an old Boost in a named target", CONTAINED, named_target("boost", "${HABIT}/own"),
+          files=boost_header("1_74"), refusal="libraft needs Boost 1.81"),
+    Habit("its own target boost_asio", INSTALLED, "add_library(boost_asio INTERFACE)"),
+    Habit("another Boost than the archive's", INSTALLED, """
+          add_library(Boost::headers INTERFACE IMPORTED)
+          target_include_directories(Boost::headers INTERFACE ${HABIT}/own)""",
+          files=boost_header("1_999"), says=[r"Warning .* but this project uses 1\.999"]),
+    Habit("finding RocksDB after libraft, and reading the choice",
+          after=FINDS + "\ntarget_link_libraries(program PRIVATE RocksDB::rocksdb)",
+          has=COMPLETE_ARCHIVE, lacks=[r"librocksdb\.so"], omits=["Warning"],
+          says=[r"RocksDB [\d.]+: RocksDB::rocksdb \(override with LIBRAFT_ROCKSDB_TARGET",
+                r"Boost [\d.]+: Boost::headers \(override with LIBRAFT_BOOST_TARGET"]),
+    Habit("a quiet search", INSTALLED, "find_package(libraft QUIET)", omits=["libraft uses"]),
 
     # Flags
+    Habit("Asio without its deprecated parts", CONTAINED,
+          "add_compile_definitions(BOOST_ASIO_NO_DEPRECATED)",
+          "set_target_properties(raft_net PROPERTIES UNITY_BUILD OFF)",
+          parses=r" -c .*/listener\.cpp"),
     Habit("no RTTI, with a Server", INSTALLED, NO_RTTI, runs=["program"], prints="1\n2\n"),
     Habit("no RTTI, with a durable machine", INSTALLED, NO_RTTI, """
           add_executable(durable ${SOURCE}/libraft/examples/rocksdb_node.cpp)

@@ -5,7 +5,10 @@ set(libraft ${CMAKE_CURRENT_LIST_DIR}/../../libraft)
 # With a version, this script stands in for a project that has found it.
 if(DEFINED RocksDB_VERSION)
   include(${libraft}/cmake/libraft-rocksdb.cmake)
-  libraft_check_rocksdb(${RocksDB_VERSION} "the test")
+  libraft_check_rocksdb(refusal ${RocksDB_VERSION} "the test")
+  if(refusal)
+    message(FATAL_ERROR "${refusal}")
+  endif()
   return()
 endif()
 

@@ -47,23 +47,17 @@ set_source_files_properties(manifest/summary.cpp rocks_engine.cpp
 # Sets `variable` to whether the target, or a library that it links, is an alias or is made by this
 # build. try_compile can link neither.
 function(libraft_needs_building variable target)
-  set(pending ${target})
-  set(seen "")
   set(${variable} FALSE PARENT_SCOPE)
-  while(pending)
-    list(POP_FRONT pending name)
-    string(REGEX REPLACE "^\\$<LINK_ONLY:(.*)>$" "\\1" name "${name}")
-    if(TARGET "${name}" AND NOT name IN_LIST seen)
-      list(APPEND seen ${name})
+  libraft_link_closure(names ${target})
+  foreach(name ${names})
+    if(TARGET ${name})
       get_property(is_imported TARGET ${name} PROPERTY IMPORTED)
-      get_property(linked TARGET ${name} PROPERTY INTERFACE_LINK_LIBRARIES)
-      list(APPEND pending ${linked})
       get_property(aliased TARGET ${name} PROPERTY ALIASED_TARGET)
       if(NOT is_imported OR aliased)
         set(${variable} TRUE PARENT_SCOPE)
       endif()
     endif()
-  endwhile()
+  endforeach()
 endfunction()
 
 # RocksDB's own release build has no RTTI, and a class with RTTI cannot derive from one without. A

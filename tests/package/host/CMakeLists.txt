@@ -1,9 +1,12 @@
 # The project that hosts.py configures for each habit. The folder HABIT holds the habit's files.
 cmake_minimum_required(VERSION 3.16)
 project(host LANGUAGES CXX)
+if(NOT HABIT)  # CMake only examines the compiler.
+  return()
+endif()
 
 list(APPEND CMAKE_MODULE_PATH ${HABIT})
-include(${HABIT}/before.cmake)
+include(${HABIT}/before.cmake NO_POLICY_SCOPE)
 
 set(settings CMAKE_BUILD_TYPE CMAKE_CXX_STANDARD CMAKE_CXX_FLAGS CMAKE_POSITION_INDEPENDENT_CODE
              CMAKE_MODULE_PATH CMAKE_PROJECT_VERSION BUILD_SHARED_LIBS BUILD_TESTING)
