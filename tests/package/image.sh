@@ -23,6 +23,8 @@ END
 printf '#!/bin/sh\nexit 1\n' >"$work/bin/apt-get"
 chmod +x "$work"/bin/*
 cd "$work/source"
+# Unlike the image, this machine may have its Boost only in unpacked form.
+if [ -d "$root/build/boost" ]; then mkdir build && ln -s "$root/build/boost" build; fi
 command=$(sed -n '/^COPY /,$s/^RUN //p' "$work/stage")
 env -u CXX PATH="$work/bin:$PATH" sh -c "$command" >"$work/output" 2>&1 || true
 [ -e "$work/reached" ] || { cat "$work/output" && false; }

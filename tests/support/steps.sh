@@ -53,8 +53,13 @@ lines_of_tests() {
 run_ctest() {
   local log=$tested_tree/Testing/Temporary/LastTest.log status=0
   rm -f "$log" "$notes/these"
+  # Some tests call the compiler without CMake.
+  if uses_unpacked_boost; then
+    CPLUS_INCLUDE_PATH=$(dependency_prefix)/include${CPLUS_INCLUDE_PATH:+:$CPLUS_INCLUDE_PATH}
+    export CPLUS_INCLUDE_PATH
+  fi
   # Three for each core, since tests with real servers mostly wait. ctest's own summary is left out.
-  ctest --test-dir "$tested_tree" --parallel $((3 * $(nproc))) --output-on-failure \
+  with_dependencies ctest --test-dir "$tested_tree" --parallel $((3 * $(nproc))) --output-on-failure \
     --no-tests=ignore --no-label-summary "$@" 2>&1 | tee -a "$notes"/{ctest,these} |
     sed -uE '/^ +Start +[0-9]+: |^Internal ctest|^Test project/d; /^[0-9]+% tests passed, /,$d' ||
     status=$?
