@@ -20,6 +20,7 @@ if(NOT LIBRAFT_SANITIZE MATCHES thread)
     SOURCES
       block_cache_test.cpp
       busy_readers_test.cpp
+      compaction_pool_test.cpp
       directory_lock_test.cpp
       disk_journal.cpp
       disk_space_test.cpp
@@ -35,8 +36,6 @@ if(NOT LIBRAFT_SANITIZE MATCHES thread)
       rocks_power_cut_test.cpp
     USES raft_rocks raft_sim raft_storage raft_protocol raft_util libraft::rocksdb)
   target_include_directories(storage_disk_test PRIVATE ${PROJECT_SOURCE_DIR}/libraft)
-  # It waits for a map's compactions. They have the lowest priority, and starve beside other tests.
-  set_property(TEST ${test_prefix}storage_disk_test PROPERTY RUN_SERIAL ON)
 endif()
 
 # Every place at which the disk can fail, one after the other: thousands of databases are opened. A
@@ -75,6 +74,10 @@ if(NOT LIBRAFT_SANITIZE)
       torn_manifest_test.cpp
       watched_env.cpp
     USES raft_rocks raft_storage raft_protocol raft_util libraft::rocksdb)
+  # Apart, because it defines pthread_create().
+  raft_test(storage_thread_limit_test
+    SOURCES thread_limit_test.cpp
+    USES raft_rocks raft_storage raft_protocol raft_util ${CMAKE_DL_LIBS})
   raft_register(rocksdb_versions
     COMMAND ${CMAKE_COMMAND} -DCXX=${CMAKE_CXX_COMPILER}
             -P ${CMAKE_CURRENT_SOURCE_DIR}/rocksdb_versions.cmake)

@@ -137,6 +137,9 @@ class DurableMap : public OrderedMap {
   /// Begins to compact the files in the background, which frees the space of erased and overwritten
   /// records. It rewrites the live records beside them, so call it when much is dead. Any thread.
   virtual void request_compaction() {}
+  /// Whether a compaction that request_compaction() has asked for is waiting or running. It takes
+  /// extra disk space until it ends. Any thread.
+  virtual bool is_compacting() const { return false; }
 
   /// A map that does not override it has no cache.
   Result<void> get_cached(std::span<const Bytes>, const Visitor&) const override {
@@ -156,8 +159,11 @@ struct DiskMapOptions {
 
 /// Opens or creates a map in a folder of its own. The next replacement removes what an interrupted
 /// one left behind. Errors name the folder: corrupt, data_missing, busy (another process has
-/// it open), storage_full, storage_failed. The map compacts its files on two threads of its own,
-/// which have a low priority. Destroy the map before main() returns: see Server.
+/// it open), storage_full, storage_failed (also if the system refuses the map a thread).
+/// Destroy the map before main() returns: see Server.
+///
+/// All disk maps of a process share two compaction threads, which end with the last map. Destroying
+/// a map cancels its compactions, and does not wait for those of other maps.
 ///
 /// If the last record of its manifest looks torn by a power cut, the map opens without that record.
 /// No file changes before the first commit() or replace(), which drops the record for good.

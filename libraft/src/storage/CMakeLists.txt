@@ -24,6 +24,7 @@ set_source_files_properties(file_snapshot.cpp identity.cpp posix.cpp snapshot_fo
 
 raft_layer(rocks TOGETHER
   SOURCES
+    compaction/pool.cpp
     compaction/rocks_splitter.cpp
     directory_lock.cpp
     disk_map.cpp

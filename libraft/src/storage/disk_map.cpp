@@ -229,6 +229,7 @@ class DiskMap final : public DurableMap {
   }
 
   void request_compaction() override { database_->request_compaction(); }
+  bool is_compacting() const override { return database_->is_compacting(); }
 
  private:
   class DiskReplacement final : public Replacement {

@@ -232,8 +232,20 @@ std::shared_ptr<rocksdb::Cache> make_block_cache(std::size_t bytes) {
   return rocksdb::NewLRUCache(bytes, shard_bits);
 }
 
-// Merging files takes seconds of a core, which the threads that serve clients would lack.
-constexpr CompactionThreads compaction_threads{.count = 2, .have_low_priority = true};
+// Calls `start`, and returns an error if the system refuses it a thread.
+template <class Start>
+Result<void> start_threads(const std::string& path, Start start) {
+  try {
+    start();
+    return {};
+  } catch (const std::system_error& error) {
+    return Error{Errc::storage_failed, path + ": cannot start a thread: " + error.what()};
+  }
+}
+
+util::Log store_log(const DiskMapOptions& options) {
+  return util::Log(options.log, LogLevel::warning).named("store");
+}
 
 rocksdb::Options make_options(const DiskMapOptions& options, const std::string& path) {
   auto table = common_table_options(make_block_cache(options.block_cache_bytes));
@@ -245,8 +257,7 @@ rocksdb::Options make_options(const DiskMapOptions& options, const std::string& 
   // Each look-up asks the filters of all files that have not been merged yet.
   table.pin_l0_filter_and_index_blocks_in_cache = true;
 
-  const util::Log log = util::Log(options.log, LogLevel::warning).named("store");
-  rocksdb::Options out = common_options(std::make_shared<RocksWarnings>(log, path));
+  rocksdb::Options out = common_options(std::make_shared<RocksWarnings>(store_log(options), path));
   out.table_factory.reset(rocksdb::NewBlockBasedTableFactory(table));
   out.write_buffer_size = options.write_buffer_bytes;
   // Most keys are in no memtable, which a filter tells without a search.
@@ -256,13 +267,13 @@ rocksdb::Options make_options(const DiskMapOptions& options, const std::string& 
   out.max_write_buffer_number = 3;
   // When the older of two flushes fails, RocksDB before 8.6.6 loses the younger one's table.
   out.max_background_flushes = 1;
-  out.max_background_compactions = compaction_threads.count;
+  out.max_background_compactions = CompactionPool::map_threads;
   // Half as often as by default: each merge of new files rewrites the whole level below them.
   out.level0_file_num_compaction_trigger = 8;
   // But a file that is mostly deletions is merged at once, which frees the space of their values.
   out.table_properties_collector_factories.push_back(
       rocksdb::NewCompactOnDeletionCollectorFactory(0, 0, 0.75));
-  // Merging waits for clients, not they for it, until it is some 300 MB behind.
+  // Clients do not wait for merging until it is some 300 MB behind.
   out.level0_slowdown_writes_trigger = 40;
   out.level0_stop_writes_trigger = 60;
   out.skip_stats_update_on_db_open = true;
@@ -281,8 +292,11 @@ Bytes end_of(BytesView prefix) {
 Result<std::shared_ptr<MapDatabase>> MapDatabase::open(
     const std::string& path, const DiskMapOptions& options,
     const std::shared_ptr<rocksdb::FileSystem>& files) {
-  const std::shared_ptr<MapDatabase> database(new MapDatabase(absolute_path(path), options, files));
-  if (const auto done = database->open_at_start(); !done) return done.error();
+  std::shared_ptr<MapDatabase> database;
+  Result<void> done = start_threads(
+      path, [&] { database.reset(new MapDatabase(absolute_path(path), options, files)); });
+  if (done) done = database->open_at_start();
+  if (!done) return done.error();
   return database;
 }
 
@@ -299,7 +313,7 @@ Result<void> MapDatabase::open_at_start() {
   const auto files = PosixFiles::open_present(path_);
   const auto manifest = files ? (*files)->reopen(**torn) : files.error();
   if (auto synced = manifest ? (*manifest)->sync() : manifest.error(); !synced) return synced;
-  const util::Log log = util::Log(options_.log, LogLevel::warning).named("store");
+  const util::Log log = store_log(options_);
   RAFT_LOG(log, warning,
            "the last record of " + path_ + "/" + **torn +
                " is incomplete; it is dropped if the Raft log still has its entries");
@@ -337,7 +351,10 @@ Result<void> MapDatabase::open_to_write() {
   if (auto finished = finish_quarantine(path_); !finished) return finished;
   rocksdb::Options opened = make_options(options_, path_);
   opened.env = env_.get();
-  deleting_ = std::make_shared<PacedDeletion>(env_.get(), path_, deleted_per_second);
+  Result<void> started = start_threads(path_, [this] {
+    deleting_ = std::make_shared<PacedDeletion>(env_.get(), path_, deleted_per_second);
+  });
+  if (!started) return started;
   deleting_->set_options(opened);
   opened.listeners.push_back(listener_);
   opened.sst_partitioner_factory = splitter_;
@@ -350,9 +367,10 @@ Result<std::shared_ptr<MapDatabase>> MapDatabase::open_to_verify(const std::stri
   if (!files) return files.error();
   const bool is_new = !(*files)->size("CURRENT") && !has_tables(path);
   if (is_new || is_quarantine_unfinished(path)) return std::shared_ptr<MapDatabase>();
-  const std::shared_ptr<MapDatabase> database(
-      new MapDatabase(path, {}, rocksdb::FileSystem::Default()));
-  Result<void> done = database->open_to_read();
+  std::shared_ptr<MapDatabase> database;
+  Result<void> done = start_threads(
+      path, [&] { database.reset(new MapDatabase(path, {}, rocksdb::FileSystem::Default())); });
+  if (done) done = database->open_to_read();
   if (done) done = database->result_of(database->db_->VerifyChecksum());
   if (!done) return done.error();
   return database;
@@ -379,8 +397,7 @@ MapDatabase::MapDatabase(std::string path, DiskMapOptions options,
       options_(std::move(options)),
       listener_(std::make_shared<FlushListener>()),
       splitter_(std::make_shared<TableSplitter>()),
-      env_(
-          make_env(std::make_shared<PatientFiles>(with_checked_reads(files)), compaction_threads)) {
+      env_(make_env(std::make_shared<PatientFiles>(with_checked_reads(files)), pool_)) {
   // All databases of a process share RocksDB's threads for flushes, and the log's uses one.
   env_->IncBackgroundThreadsIfNeeded(2, rocksdb::Env::Priority::HIGH);
 }
@@ -392,23 +409,33 @@ MapDatabase::~MapDatabase() { close(); }
 void MapDatabase::close() {
   unlock();
   if (!db_) return;
-  if (compactor_.joinable()) {
-    is_closing_ = true;
-    db_->DisableManualCompaction();
-    compactor_.join();
-    is_closing_ = false;
-  }
   // RocksDB may not wait for its own last flush. If this one fails, the log has the entries.
   rocksdb::FlushOptions options;
   options.allow_write_stall = true;
   flush_until(*db_, options, [this] { return is_all_flushed(*db_); }).PermitUncheckedError();
-  rocksdb::CancelAllBackgroundWork(db_.get(), /*wait=*/true);
+  end_compactions();
   while (!listener_->waits_for_space() && db_->Resume().IsBusy()) {
     std::this_thread::sleep_for(std::chrono::milliseconds(10));
   }
   db_.reset();
   deleting_.reset();
   is_read_only_ = false;
+}
+
+// RocksDB waits for its queued jobs, which may come after long compactions of other maps. Once the
+// database shuts down, its jobs do no work, so this thread runs them. DisableManualCompaction()
+// would not do: it misses a step that the compactor queues after the call.
+void MapDatabase::end_compactions() {
+  rocksdb::CancelAllBackgroundWork(db_.get(), /*wait=*/false);
+  is_closing_ = true;
+  pool_->run_queued(env_.get());
+  while (is_compacting()) {
+    std::this_thread::sleep_for(std::chrono::milliseconds(2));
+    pool_->run_queued(env_.get());
+  }
+  if (compactor_.joinable()) compactor_.join();
+  is_closing_ = false;
+  rocksdb::CancelAllBackgroundWork(db_.get(), /*wait=*/true);
 }
 
 Result<void> MapDatabase::start_anew() {
@@ -522,18 +549,29 @@ Result<void> MapDatabase::flush() const {
 void MapDatabase::request_compaction() {
   const std::shared_lock hold(gate_, std::try_to_lock);
   if (!hold || !db_ || is_read_only_) return;
-  const util::MutexLock lock(mutex_);
-  is_compaction_wanted_ = true;
-  if (std::exchange(is_compacting_, true)) return;
-  if (compactor_.joinable()) compactor_.join();
-  compactor_ = std::thread([this] {
-    while (take_compaction_request()) compact();
+  const Result<void> started = start_threads(path_, [this] {
+    const util::MutexLock lock(mutex_);
+    is_compaction_wanted_ = true;
+    if (is_compacting_) return;
+    if (compactor_.joinable()) compactor_.join();
+    compactor_ = std::thread([this] {
+      while (take_compaction_request()) compact();
+    });
+    is_compacting_ = true;
   });
+  if (started) return;
+  const util::Log log = store_log(options_);
+  RAFT_LOG(log, warning, "skipping a compaction of " + started.error().detail);
+}
+
+bool MapDatabase::is_compacting() const {
+  const util::MutexLock lock(mutex_);
+  return is_compacting_;
 }
 
 bool MapDatabase::take_compaction_request() {
   const util::MutexLock lock(mutex_);
-  is_compacting_ = std::exchange(is_compaction_wanted_, false);
+  is_compacting_ = std::exchange(is_compaction_wanted_, false) && !is_closing_;
   return is_compacting_;
 }
 
@@ -585,8 +623,9 @@ Result<void> MapDatabase::flush_beside_writer() const {
   const Index committed{has_commit ? util::Reader(bytes).u64() : 0};
   rocksdb::FlushOptions options;
   options.allow_write_stall = true;
-  return result_of(
-      flush_until(*db_, options, [&] { return durable() >= committed || is_all_flushed(*db_); }));
+  return result_of(flush_until(*db_, options, [&] {
+    return is_closing_ || durable() >= committed || is_all_flushed(*db_);
+  }));
 }
 
 rocksdb::Status StagedChanges::put(BytesView key, BytesView value) {

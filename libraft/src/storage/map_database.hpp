@@ -97,6 +97,7 @@ class MapDatabase {
   Result<void> flush() const;
   /// Flushes and compacts everything on a thread of its own; once more if that is under way.
   void request_compaction() RAFT_EXCLUDES(mutex_);
+  bool is_compacting() const RAFT_EXCLUDES(mutex_);
 
  private:
   MapDatabase(std::string path, DiskMapOptions options,
@@ -107,6 +108,7 @@ class MapDatabase {
   Result<void> open_to_write();
   void unlock();
   void close();
+  void end_compactions() RAFT_EXCLUDES(mutex_);
   Result<void> open_files(const rocksdb::Options& options, bool read_only);
   Error open_error(const rocksdb::Status& status) const;
   bool take_compaction_request() RAFT_EXCLUDES(mutex_);
@@ -118,6 +120,7 @@ class MapDatabase {
   const DiskMapOptions options_;
   const std::shared_ptr<FlushListener> listener_;
   const std::shared_ptr<TableSplitter> splitter_;
+  const std::shared_ptr<CompactionPool> pool_ = CompactionPool::of_maps();
   const std::unique_ptr<rocksdb::Env> env_;  // Before the database that uses it.
   mutable util::SharedMutex gate_;
   std::shared_ptr<PacedDeletion> deleting_;

@@ -1,7 +1,5 @@
 #include "storage/rocks_common.hpp"
 
-#include <sys/resource.h>
-
 #include <algorithm>
 #include <array>
 #include <cstdarg>
@@ -15,7 +13,6 @@
 
 #include <rocksdb/rate_limiter.h>
 #include <rocksdb/sst_file_manager.h>
-#include <rocksdb/threadpool.h>
 
 #include <libraft/bytes.hpp>
 #include "storage/disk_space.hpp"
@@ -70,34 +67,34 @@ class SteadyRate final : public rocksdb::RateLimiter {
   Clock::time_point due_ RAFT_GUARDED_BY(mutex_) = Clock::now();
 };
 
-// Flushes have the priority HIGH. They are short, and stay in the shared pool. A database that
-// closes cannot take its compactions out of this queue; it waits for them, and they return at once.
+// Flushes have the priority HIGH. They are short, and stay in RocksDB's pool.
 class OwnCompactions final : public rocksdb::EnvWrapper {
  public:
-  OwnCompactions(const std::shared_ptr<rocksdb::FileSystem>& files, CompactionThreads threads)
-      : EnvWrapper(rocksdb::NewCompositeEnv(files)),
-        has_low_priority_(threads.have_low_priority),
-        pool_(rocksdb::NewThreadPool(threads.count)) {
+  OwnCompactions(const std::shared_ptr<rocksdb::FileSystem>& files,
+                 std::shared_ptr<CompactionPool> pool)
+      : EnvWrapper(rocksdb::NewCompositeEnv(files)), pool_(std::move(pool)) {
     file_system_ = files;
     system_clock_ = target()->GetSystemClock();
   }
-  ~OwnCompactions() override { pool_->WaitForJobsAndJoinAllThreads(); }
 
   void Schedule(void (*job)(void*), void* argument, Priority priority, void* tag,
                 void (*cancel)(void*)) override {
     if (priority == HIGH) return target()->Schedule(job, argument, priority, tag, cancel);
-    pool_->SubmitJob([job, argument, lowers = has_low_priority_] {
-      if (lowers) ::setpriority(PRIO_PROCESS, 0, PRIO_MAX);  // Linux changes only this thread.
-      job(argument);
-    });
+    pool_->submit({job, cancel, argument, tag, static_cast<rocksdb::Env*>(this)});
+  }
+  int UnSchedule(void* tag, Priority priority) override {
+    return priority == HIGH ? target()->UnSchedule(tag, priority) : pool_->cancel_queued(tag);
   }
   void IncBackgroundThreadsIfNeeded(int count, Priority priority) override {
     if (priority == HIGH) EnvWrapper::IncBackgroundThreadsIfNeeded(count, priority);
   }
+  // If the program has threads for the last level, a compaction into it would queue a second time.
+  int GetBackgroundThreads(Priority priority) override {
+    return priority == BOTTOM ? 0 : target()->GetBackgroundThreads(priority);
+  }
 
  private:
-  const bool has_low_priority_;
-  const std::unique_ptr<rocksdb::ThreadPool> pool_;
+  const std::shared_ptr<CompactionPool> pool_;
 };
 
 template <class Read>
@@ -237,8 +234,8 @@ std::shared_ptr<rocksdb::FileSystem> with_checked_reads(
 }
 
 std::unique_ptr<rocksdb::Env> make_env(const std::shared_ptr<rocksdb::FileSystem>& files,
-                                       CompactionThreads threads) {
-  return std::make_unique<OwnCompactions>(files, threads);
+                                       std::shared_ptr<CompactionPool> pool) {
+  return std::make_unique<OwnCompactions>(files, std::move(pool));
 }
 
 std::uint64_t take_varint(util::Reader& in) {
@@ -277,6 +274,8 @@ rocksdb::Options common_options(const std::shared_ptr<RocksWarnings>& warnings) 
   options.compression = rocksdb::kNoCompression;
   options.bottommost_compression = rocksdb::kNoCompression;
   options.max_open_files = 256;
+  // RocksDB would start 15 threads to open at most 16 tables, and abort if one is refused.
+  options.max_file_opening_threads = 1;
   // RocksDB would allocate 22 MiB ahead, and on a short disk keep whatever part of that it gets.
   options.allow_fallocate = false;
   options.bytes_per_sync = std::size_t{1} << 20;

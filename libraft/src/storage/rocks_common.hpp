@@ -18,6 +18,7 @@
 
 #include <libraft/bytes.hpp>
 #include <libraft/types.hpp>
+#include "storage/compaction/pool.hpp"
 #include "util/log.hpp"
 #include "util/log_throttle.hpp"
 #include "util/mutex.hpp"
@@ -73,15 +74,10 @@ rocksdb::BlockBasedTableOptions common_table_options(std::shared_ptr<rocksdb::Ca
 std::shared_ptr<rocksdb::FileSystem> with_checked_reads(
     const std::shared_ptr<rocksdb::FileSystem>& files);
 
-struct CompactionThreads {
-  int count = 1;
-  bool have_low_priority = false;
-};
-
-/// An environment on these files that runs compactions on threads of its own. In RocksDB's shared
-/// pool they would wait for those of the program's other databases, and writes would stall.
+/// An environment on these files that runs compactions in `pool`. In RocksDB's own pool they would
+/// wait for those of the program's other databases, and writes would stall.
 std::unique_ptr<rocksdb::Env> make_env(const std::shared_ptr<rocksdb::FileSystem>& files,
-                                       CompactionThreads threads);
+                                       std::shared_ptr<CompactionPool> pool);
 
 /// Whether the status has the system's message for this error, for which RocksDB has no code.
 bool names_error(const rocksdb::Status& status, int error_number);

@@ -478,7 +478,8 @@ class RocksEngine::Impl {
   const RocksOptions options_;
   const std::string folder_;
   const std::unique_ptr<rocksdb::Env> own_env_ =
-      make_env(std::make_shared<WalFiles>(with_checked_reads(rocksdb::FileSystem::Default())), {});
+      make_env(std::make_shared<WalFiles>(with_checked_reads(rocksdb::FileSystem::Default())),
+               std::make_shared<CompactionPool>(1));
   rocksdb::Env* const env_ = options_.env != nullptr ? options_.env : own_env_.get();
   const Bytes mark_ =
       wal_mark(std::uint64_t{std::random_device{}()} << 32 | std::random_device{}());
