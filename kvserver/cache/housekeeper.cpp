@@ -39,6 +39,10 @@ constexpr std::uint64_t ample_bytes = std::uint64_t{1} << 30;
 // While the data is still shrinking, rewriting the store's files is delayed for this many calls of
 // DeadSpace::look().
 constexpr unsigned shrinking_looks_max = 10;
+constexpr raft::Duration space_interval = std::chrono::seconds(1);
+// The node measures its free space only between writes of the log. So it can report a shortage that
+// has ended, for up to this time plus the duration of one write.
+constexpr raft::Duration shortage_delay_max = std::chrono::seconds(3);
 
 // Heap defragmentation (Store::repack()) stops after this many passes that free no memory. One pass
 // is not enough: if the heap's gaps are small, the first pass only merges them, and the second pass
@@ -47,16 +51,20 @@ constexpr unsigned futile_passes_max = 2;
 
 }  // namespace
 
-bool DeadSpace::look(std::uint64_t bytes, bool is_short) {
+bool DeadSpace::look(std::uint64_t bytes, bool is_short, raft::Duration sync_time) {
+  const bool may_be_own = since_rewrite_ && *since_rewrite_ <= shortage_delay_max + sync_time;
+  const bool needs_space = is_short && !may_be_own;
+  if (since_rewrite_) *since_rewrite_ += space_interval;
   const bool is_shrinking = bytes < std::exchange(last_, bytes);
   note_peak(bytes);
-  const bool is_worth_it = (is_short || bytes < peak_ / 2) && peak_ - bytes >= dead_bytes_min;
+  const bool is_worth_it = (needs_space || bytes < peak_ / 2) && peak_ - bytes >= dead_bytes_min;
   looks_dead_ = is_worth_it ? looks_dead_ + 1 : 0;
-  // Rewrite the files whenever a disk space shortage begins, even if the data has not shrunk.
+  // Rewrite the files once for each disk space shortage, even if the data has not shrunk.
   // Overwriting a value leaves garbage in the files without reducing `bytes`.
-  const bool has_become_short = !std::exchange(was_short_, is_short) && is_short;
-  if (!has_become_short && looks_dead_ < (is_shrinking ? shrinking_looks_max : 2)) return false;
+  const bool is_new_shortage = needs_space && !std::exchange(has_rewritten_for_shortage_, true);
+  if (!is_new_shortage && looks_dead_ < (is_shrinking ? shrinking_looks_max : 2)) return false;
   peak_ = bytes;
+  note_rewrite();  // It may end before the next call.
   return true;
 }
 
@@ -124,6 +132,7 @@ void Housekeeper::start() {
   asio::co_spawn(backend_.executor(), tick(), asio::detached);
   asio::co_spawn(backend_.executor(), propose_marks(), asio::detached);
   asio::co_spawn(backend_.executor(), reclaim_space(), asio::detached);
+  asio::co_spawn(backend_.executor(), watch_space(), asio::detached);
   asio::co_spawn(backend_.executor(), reclaim_memory(), asio::detached);
   asio::co_spawn(backend_.executor(), watch_contact(), asio::detached);
 }
@@ -209,11 +218,24 @@ asio::awaitable<void> Housekeeper::propose_marks() {
 
 asio::awaitable<void> Housekeeper::reclaim_space() {
   for (;;) {
-    co_await rest(std::chrono::seconds(1));
+    co_await rest(space_interval);
     if (has_stopped_) co_return;
+    if (backend_.store().is_compacting()) dead_space_.note_rewrite();
     dead_space_.note_peak(backend_.store().take_peak_bytes());
     const std::uint64_t bytes = backend_.store().state().bytes;
-    if (dead_space_.look(bytes, needs_space(bytes))) co_await backend_.rewrite_files();
+    const auto health = backend_.status().health_of(backend_.position().self);
+    const raft::Duration sync_time = health ? health->sync_time : raft::Duration{0};
+    if (dead_space_.look(bytes, needs_space(bytes), sync_time)) co_await backend_.rewrite_files();
+  }
+}
+
+// Clients can fill the disk again within a second. reclaim_space() would miss so short a break
+// between two shortages, and never free the disk.
+asio::awaitable<void> Housekeeper::watch_space() {
+  for (;;) {
+    co_await rest(look_interval);
+    if (has_stopped_) co_return;
+    if (!is_short()) dead_space_.note_space();
   }
 }
 
@@ -252,13 +274,17 @@ asio::awaitable<void> Housekeeper::watch_contact() {
   }
 }
 
+bool Housekeeper::is_short() const {
+  return backend_.free_bytes().value_or(ample_bytes) < ample_bytes && backend_.status().shortage;
+}
+
 // Whether the store's files should be rewritten because disk space is low. An in-memory store does
 // that by writing a full snapshot, so more than twice `live_bytes` must be free. An on-disk store,
 // for which may_block() is true, has no such requirement.
 bool Housekeeper::needs_space(std::uint64_t live_bytes) const {
-  const std::uint64_t free = backend_.free_bytes().value_or(ample_bytes);
-  if (free >= ample_bytes || !backend_.status().shortage) return false;
-  return backend_.store().machine().may_block() || live_bytes < free / 2;
+  if (!is_short()) return false;
+  return backend_.store().machine().may_block() ||
+         live_bytes < backend_.free_bytes().value_or(0) / 2;
 }
 
 }  // namespace kv

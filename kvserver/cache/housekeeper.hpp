@@ -22,16 +22,23 @@ class DeadSpace {
 
   /// Records a data size observed between two calls of look(), so that a brief peak is not missed.
   void note_peak(std::uint64_t bytes) { peak_ = std::max(peak_, bytes); }
+  /// Records that a rewrite is running. A rewrite takes disk space itself, so look() acts on a
+  /// shortage only if it outlasts the rewrite.
+  void note_rewrite() { since_rewrite_ = raft::Duration{0}; }
+  /// Records that the disk is not short, so that the next shortage is a new one. This counts during
+  /// a rewrite too, because clients may fill the space that its first steps have freed.
+  void note_space() { has_rewritten_for_shortage_ = false; }
   /// Returns true if the store's files should be rewritten now. `bytes` is the live data size.
   /// `is_short` means that disk space is low, which justifies a rewrite even if most of the data is
-  /// live.
-  bool look(std::uint64_t bytes, bool is_short = false);
+  /// live. `sync_time` is how long the log's writes take, which delays news about the disk space.
+  bool look(std::uint64_t bytes, bool is_short = false, raft::Duration sync_time = {});
 
  private:
   std::uint64_t peak_;  // The peak data size since the files were last rewritten.
   std::uint64_t last_ = 0;
   unsigned looks_dead_ = 0;  // How many consecutive look() calls found a rewrite worthwhile.
-  bool was_short_ = false;
+  std::optional<raft::Duration> since_rewrite_;  // Since a rewrite was last known to be running.
+  bool has_rewritten_for_shortage_ = false;
 };
 
 /// Keeps the process's memory close to the data size of an in-memory store by reducing heap
@@ -90,8 +97,10 @@ class Housekeeper {
   boost::asio::awaitable<void> tick();
   boost::asio::awaitable<void> propose_marks();
   boost::asio::awaitable<void> reclaim_space();
+  boost::asio::awaitable<void> watch_space();
   boost::asio::awaitable<void> reclaim_memory();
   boost::asio::awaitable<void> watch_contact();
+  bool is_short() const;
   bool needs_space(std::uint64_t live_bytes) const;
   boost::asio::awaitable<void> rest(raft::Duration pause);
 

@@ -373,6 +373,11 @@ void Store::request_compaction() {
   if (auto* on_disk = dynamic_cast<raft::DurableMap*>(map_.get())) on_disk->request_compaction();
 }
 
+bool Store::is_compacting() const {
+  const auto* on_disk = dynamic_cast<const raft::DurableMap*>(map_.get());
+  return on_disk != nullptr && on_disk->is_compacting();
+}
+
 std::optional<std::size_t> Store::repack(Bytes& cursor) {
   auto* const in_memory = dynamic_cast<VolatileMachine*>(face_.get());
   return in_memory != nullptr ? in_memory->repack(cursor) : std::nullopt;

@@ -96,6 +96,8 @@ class Store {
 
   /// A store on disk begins to free the space of the keys that are gone. Any thread.
   void request_compaction();
+  /// Whether that work has yet to end. Any thread.
+  bool is_compacting() const;
   /// A store in memory allocates the next few hundred records after `cursor` anew, which closes the
   /// gaps between them in the heap. An empty cursor begins a pass, and is what its end leaves.
   /// Returns the bytes moved. Absent: the store is on disk, or is being captured or restored. On

@@ -19,6 +19,7 @@ raft_test(http_test QUICK
     raw_client.cpp
     repetition_test.cpp
     request_reader_test.cpp
+    rewrite_test.cpp
     room_test.cpp
     routes_test.cpp
     scheduler_test.cpp

@@ -210,10 +210,11 @@ TEST_CASE("only what deletes and stores nothing may use a short disk", "[http][c
 TEST_CASE("on a short disk files are rewritten at once, and for any dead data", "[http][cache]") {
   DeadSpace space(0);
   std::string looks;
-  for (const std::uint64_t mebibytes : {90U, 90U, 80U, 80U, 80U, 79U, 79U}) {
+  for (const std::uint64_t mebibytes :
+       {90U, 90U, 90U, 90U, 90U, 80U, 80U, 80U, 80U, 80U, 80U, 79U, 79U}) {
     looks += space.look(mebibytes << 20, true) ? 'x' : '.';
   }
-  CHECK(looks == "x..x...");
+  CHECK(looks == "x.....x......");
 }
 
 // A node that installs a snapshot holds its old data, the new data, and what a backup still reads.
