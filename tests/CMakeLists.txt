@@ -70,6 +70,7 @@ set(release_tests
   "^package[.](parent|training)$"
   "^(storage_crash_test|system[.]snapshot-crash|promises[.]damage[.]large|clients[.]npm)$"
   "^lint[.]analyser$"
+  "^scarcity[.]all$"
   "^storage_memory_map_test[.]one_thread$")
 list(JOIN release_tests "|" release_tests)
 
