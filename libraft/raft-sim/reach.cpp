@@ -51,7 +51,8 @@ Family steps_of_maintenance() {
 std::vector<Family> listed() {
   return {
       {"",
-       {"a peer waits for a fresh snapshot",
+       {"a fault begins in a quiet group",
+        "a peer waits for a fresh snapshot",
         "a window grows",
         "allocation fails",
         "allocation fails in a frame",

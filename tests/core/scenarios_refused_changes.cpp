@@ -104,6 +104,37 @@ TEST_CASE("a dead voter is removed whatever the trouble of another one", "[membe
   CHECK(cluster.change(n1, removing({n2})));
 }
 
+// The group takes writes meanwhile, because the leader counts a silent voter as having space.
+TEST_CASE("a restarting voter does not switch off the check for space", "[membership]") {
+  Setup setup;
+  setup.voters = {n1, n2, n3, n4, n5};
+  setup.learners = {n6};
+  Cluster cluster(setup);
+  lead(cluster, n1);
+  for (const NodeId id : {n4, n5, n6}) afflict(cluster, id, full);
+  cluster.disconnect(n1, n3);
+  REQUIRE(cluster.core(n1).has_space());
+  const std::string why = "could write: node 4 " + full + ", node 5 " + full;
+  SECTION("a removal") { check_refused(cluster, removing({n2}), why); }
+  SECTION("a demotion") { check_refused(cluster, demoting({n2}), why); }
+  SECTION("the leader's own removal") { check_refused(cluster, removing({n1}), why); }
+  SECTION("a removal of both") { check_refused(cluster, removing({n2, n3}), why); }
+  SECTION("a new voter without space") { check_refused(cluster, promoting({n6}), why); }
+}
+
+TEST_CASE("a dead voter and full disks can be removed or replaced in any order", "[membership]") {
+  Setup setup;
+  setup.voters = {n1, n2, n3, n4, n5};
+  setup.learners = {n6};
+  Cluster cluster(setup);
+  lead(cluster, n1);
+  for (const NodeId id : {n4, n5}) afflict(cluster, id, full);
+  cluster.disconnect(n1, n3);
+  MembershipChange change = removing({GENERATE(as<NodeId>{}, n3, n4)});
+  if (GENERATE(false, true)) change.promote = {n6};
+  CHECK(cluster.change(n1, change));
+}
+
 TEST_CASE("a healing voter stays while the group writes only with its help", "[membership]") {
   const std::string trouble = GENERATE(full, compacted, stalled);
   Cluster cluster;

@@ -28,6 +28,7 @@ raft_test(replica_parts_test QUICK SOURCES
   overload_test.cpp
   past_bugs_test.cpp
   promises_test.cpp
+  quiet_group_test.cpp
   requests_test.cpp
   restoring_voter_test.cpp
   serial_queue_test.cpp

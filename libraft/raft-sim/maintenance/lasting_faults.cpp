@@ -165,12 +165,7 @@ bool LastingFaults::is_silent(NodeId id) const {
 }
 
 bool LastingFaults::answers_with_room(NodeId id) const {
-  const NodeId leader = stage_.leader();
-  if (!leader || !world_.works(id) || is_silent(id)) return false;
-  // Treat a node whose term is behind the leader's as silent. This can happen without a fault: for
-  // a while, a new member ignores a newly elected leader that is not yet in its copy of the
-  // membership.
-  if (world_.replica(id)->core().term() < world_.replica(leader)->core().term()) return false;
+  if (!stage_.leader() || !world_.works(id) || is_silent(id)) return false;
   return has_room(id) && world_.node(id).disk->faults().free_bytes() > no_room_for_snapshots;
 }
 

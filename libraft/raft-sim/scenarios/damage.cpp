@@ -37,6 +37,7 @@ void damages_leader(Stage& stage) {
   world.run_for(2 * stage.timeout);
   damage_state(world, leader, GroupId{}, true);
   world.run_for(2 * stage.timeout);
+  stage.may_stay_quiet();
   stage.require(stage.serves(healthy, true), "V15",
                 "no space can be freed while the leader " + to_string(leader) + " is damaged");
 }
@@ -51,6 +52,7 @@ void stalls_source(Stage& stage) {
   ids.pop_back();
   const NodeId stuck = *std::ranges::min_element(ids);
   world.node(stuck).machine_faults.hung_until = world.now() + hours(1);
+  stage.may_stay_quiet();
   damage_state(world, damaged, GroupId{}, false);
   stage.inquiries.compare(leader);
   // Schedule the simulated operator to pick the correct replica if the state comparison finds no

@@ -20,7 +20,9 @@ void stalls_leader(Stage& stage) {
   MachineFaults& faults = world.node(leader).machine_faults;
   faults.costs = {.job = seconds(4)};
   (lags ? faults.slow_until : faults.hung_until) = world.now() + hours(1);
-  stage.require(stage.serves(stage.followers().front()), "V14",
+  const NodeId healthy = stage.followers().front();
+  stage.may_stay_quiet();
+  stage.require(stage.serves(healthy), "V14",
                 "no writes while the machine of the leader " + to_string(leader) + " is stuck");
 }
 
@@ -40,6 +42,7 @@ void slows_leader(Stage& stage) {
     node.disk_weather->latency_min = stage.timeout / 4;
   }
   const NodeId through = stage.followers().front();
+  stage.may_stay_quiet();
   const Duration end = world.now() + 80 * stage.timeout + seconds(10);
   bool is_named = false;
   const auto look = [&] {
@@ -93,6 +96,7 @@ void stalls_followers(Stage& stage) {
     (stage.random.between(0, 2) == 0 ? faults.hung_until : faults.full_until) =
         world.now() + hours(1);
   }
+  stage.may_stay_quiet();
   stage.require(stage.serves(healthy), "V16",
                 "no writes while the machines of a minority are stuck");
 }
@@ -136,6 +140,7 @@ void slows_links(Stage& stage) {
       if (from != to) world.network().limit(from, to, rate);
     }
   }
+  stage.may_stay_quiet();
   const Command command = stage.inquiries.fresh_command(bytes);
   stage.inquiries.propose(leader, {command}, {});
   const bool is_applied = world.run_until(

@@ -1,6 +1,7 @@
 #include "scenarios/stage.hpp"
 
 #include <algorithm>
+#include <array>
 #include <chrono>
 #include <memory>
 
@@ -79,6 +80,24 @@ Stage::Outcome Stage::take_snapshot(NodeId node) {
 void Stage::restart(NodeId node) {
   if (world.is_up(node)) world.stop(node);
   its_operator.start(node);
+}
+
+void Stage::may_stay_quiet() {
+  static constexpr std::array reads = {&Inquiries::read_stale, &Inquiries::back_up,
+                                       &Inquiries::read_log};
+  // A separate generator keeps the scenario's own draws the same with and without the phase.
+  core::Random quiet(~world.profile().seed * 16 + 2);
+  if (quiet.between(0, 2) == 0) return;
+  world.happened({}, "a fault begins in a quiet group");
+  for (std::uint64_t rounds = quiet.between(1, 4); rounds > 0 && !has_failed(); --rounds) {
+    for (const NodeId id : world.up()) {
+      const std::uint64_t call = quiet.between(0, 2 * reads.size());
+      if (call < reads.size()) (inquiries.*reads.at(call))(id);
+      if (call == reads.size()) its_operator.take_snapshot(id);
+    }
+    // The pause may outlast a call's deadline, and the time that a group needs to fall asleep.
+    world.run_for(draw_between(quiet, Duration{0}, 2 * inquiry_patience + 4 * timeout));
+  }
 }
 
 // --- checks ---

@@ -44,6 +44,9 @@ class Stage {
   Outcome transfer(NodeId node, NodeId target);
   Outcome take_snapshot(NodeId node);
   void restart(NodeId node);
+  /// In half of the runs, lets a quiet phase pass: no client writes, and random nodes get a few
+  /// other calls. A scenario calls this once its fault has begun.
+  void may_stay_quiet();
 
   /// Records that the scenario has set up its situation, so that it counts as covered. require()
   /// does this too.

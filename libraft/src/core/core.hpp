@@ -350,6 +350,7 @@ class Core {
   const char* why_cannot_write(NodeId id, Space space) const;
   std::optional<Error> why_no_majority(const Membership& next) const;
   std::optional<Error> why_writes_would_stop(const Membership& next, Space space) const;
+  std::optional<Error> why_space_would_end(const Membership& next) const;
   std::optional<Error> why_no_sound_state(const Membership& next) const;
 
   // core_snapshot.cpp
@@ -371,6 +372,7 @@ class Core {
   bool denies(const Message& message, const LeaderMark& mark, EntryId entry);
 
   // core_health.cpp
+  bool is_short_of_space(NodeId id) const;
   std::optional<Instant> writing_since() const;
 
   // core_transfer.cpp

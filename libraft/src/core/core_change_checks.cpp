@@ -12,6 +12,8 @@
 namespace raft::core {
 namespace {
 
+constexpr const char* short_of_space = "is short of disk space";
+
 std::vector<NodeId> ids_of(const Membership& membership) {
   std::vector<NodeId> ids;
   ids.reserve(membership.members.size());
@@ -38,6 +40,12 @@ std::string list_troubles(const std::vector<NodeId>& ids, TroubleOf trouble_of) 
   return list;
 }
 
+template <class TroubleOf>
+Error no_writing_majority(const Membership& next, TroubleOf trouble_of) {
+  return {Errc::conflict,
+          "no majority of the new voters could write: " + list_troubles(next.voters(), trouble_of)};
+}
+
 }  // namespace
 
 std::optional<Error> Core::objection_to_change(const Membership& next) const {
@@ -46,6 +54,7 @@ std::optional<Error> Core::objection_to_change(const Membership& next) const {
   // Check again, ignoring disk space. If full disks already block writes, the check above allows
   // any change, but the group must remain able to commit deletes and membership changes.
   if (!objection) objection = why_writes_would_stop(next, Space::not_needed);
+  if (!objection) objection = why_space_would_end(next);
   return objection ? objection : why_no_sound_state(next);
 }
 
@@ -79,8 +88,7 @@ const char* Core::why_cannot_write(NodeId id, Space space) const {
   if (since && now_ - *since >= options_.timing.election_timeout) {
     return "has not acknowledged an append for an election timeout";
   }
-  const bool is_full = peer != nullptr ? peer->is_full : full_since_.has_value();
-  return is_full && space == Space::needed ? "is short of disk space" : nullptr;
+  return space == Space::needed && is_short_of_space(id) ? short_of_space : nullptr;
 }
 
 /// Refuses a membership change unless a majority of the new voters is up and has caught up. Without
@@ -129,10 +137,28 @@ std::optional<Error> Core::why_writes_would_stop(const Membership& next, Space s
     };
     const auto can_write = [&](NodeId id) { return trouble_of(id) == nullptr; };
     if (!has_quorum(*membership().membership, can_write) || has_quorum(next, can_write)) continue;
-    return Error{Errc::conflict, "no majority of the new voters could write: " +
-                                     list_troubles(next.voters(), trouble_of)};
+    return no_writing_majority(next, trouble_of);
   }
   return std::nullopt;
+}
+
+/// Refuses a membership change after which has_space() would no longer hold. That function also
+/// counts a voter that is restarting, so the group may take writes although why_writes_would_stop()
+/// finds no majority to preserve.
+std::optional<Error> Core::why_space_would_end(const Membership& next) const {
+  const auto has_room = [&](NodeId id) { return !is_short_of_space(id); };
+  if (!has_space() || has_quorum(next, has_room)) return std::nullopt;
+  // A dead voter must stay removable. So refuse only if a member that can write loses its vote, or
+  // a member without space gets one.
+  const auto does_harm = [&](const Member& member) {
+    const NodeId id = member.id;
+    const bool votes = membership().membership->is_voter(id);
+    if (member.role == Role::voter) return !votes && !has_room(id);
+    return votes && why_absent(id) == nullptr && why_cannot_write(id, Space::needed) == nullptr;
+  };
+  if (std::ranges::none_of(next.members, does_harm)) return std::nullopt;
+  return no_writing_majority(next,
+                             [&](NodeId id) { return has_room(id) ? nullptr : short_of_space; });
 }
 
 /// Refuses a membership change that would take away the last member, or the last voter, with a

@@ -14,12 +14,15 @@ void Core::disk_is_full(bool is_full, Instant now) {
 }
 
 bool Core::has_space() const {
-  const Leader* leader = leader_state();
-  return leader == nullptr || has_quorum(*membership().membership, [&](NodeId id) {
-           if (id == options_.id) return !full_since_;
-           const auto peer = leader->peers.find(id);
-           return peer == leader->peers.end() || !peer->second.is_full;
-         });
+  return !is_leader() ||
+         has_quorum(*membership().membership, [&](NodeId id) { return !is_short_of_space(id); });
+}
+
+/// On a leader: whether the node was short of disk space at its last report, however old that is.
+bool Core::is_short_of_space(NodeId id) const {
+  if (id == options_.id) return full_since_.has_value();
+  const auto peer = leader_state()->peers.find(id);
+  return peer != leader_state()->peers.end() && peer->second.is_full;
 }
 
 Health Core::health() const {

@@ -208,6 +208,9 @@ std::optional<Error> Requests::overload(Instant deadline) {
       std::min(core_.applying_since().value_or(now), context_.machine.job_begun().value_or(now));
   const std::uint64_t backlog = distance(context_.applied, core_.log().last_index());
   if (!overload_.is_too_late(backlog, now - held_since, deadline - now, now)) return std::nullopt;
+  // The core notices a hung machine only by an entry that waits for it. If the hang began in a
+  // quiet group there is none, so append an empty entry in place of the refused command.
+  if (backlog == 0) core_.record_time(now);
   return Error{Errc::busy, "the state machine is too far behind to apply this in time"};
 }
 
