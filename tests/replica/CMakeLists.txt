@@ -21,6 +21,7 @@ raft_test(replica_parts_test QUICK SOURCES
   log_reading_test.cpp
   machine_state_test.cpp
   machine_test.cpp
+  membership_lines_test.cpp
   order_test.cpp
   open_test.cpp
   options_check_test.cpp

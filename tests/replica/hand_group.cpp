@@ -29,7 +29,7 @@ void open_replica(HandNode& node, const GroupOptions& options) {
   auto opened = replica::Replica::open(
       {node.id, node.instance, BootNumber{1}, node.id.value, node.address}, own,
       *std::move(recovered), *node.machine,
-      {node.outbox, node.storage, node.worker, node.driver, node.files, node.phase, {}});
+      {node.outbox, node.storage, node.worker, node.driver, node.files, node.phase, node.log});
   REQUIRE(opened);
   node.replica = *std::move(opened);
 }

@@ -27,6 +27,7 @@ struct HandNode {
   HandDriver driver;
   replica::lifecycle::GroupPhase phase;
   HandStorage storage{disk.engine(), history_group};
+  util::Log log;  ///< As of the next start.
   std::unique_ptr<replica::Replica> replica;
 };
 

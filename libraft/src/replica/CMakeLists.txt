@@ -6,7 +6,8 @@ raft_layer(replica TOGETHER SOURCES
   lifecycle/first_state.cpp lifecycle/group_phase.cpp lifecycle/machine_runner.cpp
   lifecycle/machine_state.cpp
   machine/backup.cpp machine/machine.cpp machine/sessions.cpp machine/skipped_commands.cpp
-  members/admission.cpp members/preference.cpp members/upkeep.cpp members/versions.cpp
+  members/admission.cpp members/change_line.cpp members/preference.cpp members/upkeep.cpp
+  members/versions.cpp
   repair/comparisons.cpp repair/digest.cpp repair/healer.cpp repair/repair.cpp repair/standing.cpp
   repair/survivor.cpp repair/verdict.cpp
   requests/callers.cpp requests/forwarded.cpp requests/forwarding.cpp requests/log_reading.cpp

@@ -8,6 +8,7 @@
 #include "replica/bootstrap/founding.hpp"
 #include "replica/host/options_check.hpp"
 #include "replica/machine/backup.hpp"
+#include "replica/members/change_line.hpp"
 #include "util/assert.hpp"
 
 namespace raft::replica {
@@ -384,6 +385,9 @@ void Replica::observe(const core::Note& note) {
     case NoteKind::became_leader:
       ++context_.counters.elections_won;
       break;
+    case NoteKind::membership_committed:
+      log_change_of_members(note.index);
+      break;
     case NoteKind::stepped_down_without_quorum:
       RAFT_LOG(context_.ports.log, warning,
                "no longer leading: no majority has answered for " +
@@ -398,6 +402,19 @@ void Replica::observe(const core::Note& note) {
       break;
   }
   RAFT_LOG(context_.ports.log, debug, "term " + to_string(note.term) + ": " + describe(note));
+}
+
+/// Runs when the membership at `index` is committed, not when it is applied. So a replay logs
+/// nothing, and a hung state machine holds no line back.
+void Replica::log_change_of_members(Index index) const {
+  const core::Log& log = core_.log();
+  const LoggedMembership& after = log.membership_at(index);
+  if (after.index != index) return;  // A snapshot has replaced it in the same turn.
+  const bool is_of_snapshot = index <= log.base().last.index;
+  const LoggedMembership& before =
+      is_of_snapshot ? context_.applied_membership : log.membership_at(index.prev());
+  const auto line = line_for_change(*before.membership, after, core_.id(), context_.self.instance);
+  if (line) RAFT_LOG(context_.ports.log, info, *line);
 }
 
 // --- the end ---

@@ -125,6 +125,7 @@ class Replica final : lifecycle::MachineRunner::Listener {
   void no_entries_to_apply(const core::LogFetch& wanted, const Error& error);
   void soft_state_changed(const core::SoftState& soft);
   void observe(const core::Note& note);
+  void log_change_of_members(Index index) const;
   bool does_leaders_work(Instant now) const;
   void tell_trouble(Instant now);
   bool is_quiet(Instant now) const;
