@@ -301,6 +301,17 @@ TEST_CASE("PV-17 a pre-vote of a node in a lower term counts", "[PV-17][election
   CHECK(cluster.core(n1).term() == term(6));
 }
 
+// Would catch a voter that ignores such a request. If that voter does not campaign itself, the
+// candidate never learns the term.
+TEST_CASE("a pre-candidate learns a newer term from the refusal", "[election]") {
+  Setup setup;
+  setup.terms = {{n1, 3}, {n2, 5}, {n3, 5}};
+  Cluster cluster(setup);
+  cluster.campaign(n1);
+  cluster.settle();
+  CHECK(cluster.core(n1).term() == term(5));
+}
+
 // Would catch a crash that costs a whole election timeout although its connection broke.
 TEST_CASE("PV-18 a leader whose connections break is replaced in a fraction of T",
           "[PV-18][election]") {

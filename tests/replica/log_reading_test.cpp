@@ -86,6 +86,7 @@ TEST_CASE("a reader and a waiter wait for the index, and end with the group", "[
   CHECK(reading.page->commands[0].id.index == next);
   t.group.replica(t.follower).wind_down();
   CHECK(t.await(later.told).code() == Errc::stopped);
+  CHECK(later.page->next == next.next());  // A reader that goes on from there repeats nothing.
 }
 
 TEST_CASE("what is compacted is an error that says where to go on", "[log-reading]") {

@@ -6,6 +6,7 @@
 #include <stdexcept>
 
 #include "replica/hand_group.hpp"
+#include "replica/texts.hpp"
 
 namespace raft::replica::snapshot_cadence_cases {
 namespace {
@@ -247,6 +248,26 @@ TEST_CASE("a snapshot is due at the limit that has grown", "[replica][snapshot]"
   };
   CHECK(taken_after(100) == 1);
   CHECK(taken_after(51) == 2);
+}
+
+// Would catch a pause that keeps the length to which earlier failures have doubled it.
+TEST_CASE("the pause after a failed snapshot is short again after a success",
+          "[replica][snapshot]") {
+  GroupOptions options;
+  options.retention.snapshot_log_entries = 4;
+  texts::Texts t(false, options);
+  const auto taken = [&] { return t.status(t.leader).counters.snapshots_taken; };
+  const auto fail_for = [&](Duration duration, Duration retried_within) {
+    const std::uint64_t before = taken();
+    t.text[t.leader].is_busy = true;
+    t.fill();
+    t.group.run_for(duration);
+    REQUIRE(taken() == before);
+    t.text[t.leader].is_busy = false;
+    CHECK(t.group.run_until([&] { return taken() > before; }, retried_within));
+  };
+  fail_for(20s, 30s);
+  fail_for(0s, 3s);
 }
 
 }  // namespace raft::replica::snapshot_cadence_cases
