@@ -16,6 +16,9 @@ if(NOT LIBRAFT_SANITIZE)
     libraft::sim catch_main libraft_flags test_flags)
   raft_register(tsan.test_cluster_test COMMAND test_cluster_threads_test)
 
+  # A sanitizer's own clock_gettime would hide the simulator's.
+  raft_test(test_cluster_dates_test SOURCES dates_test.cpp USES libraft::sim)
+
   raft_test(test_cluster_real_test SOURCES real_test.cpp USES libraft::sim libraft::raft)
 
   # The test runs without arguments, and the bench with the argument "bench".

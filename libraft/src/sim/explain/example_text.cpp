@@ -179,16 +179,13 @@ class ExampleText {
     if (result_.kind == Kind::read_changes_state) {
       return "the read calls something that changes the machine, such as operator[] of a map.";
     }
-    if (reduced_.needs_two_dates) {
-      return "apply() reads the wall clock, which differs between nodes.\n"
-             "  Use entry.time, or let the client put the time into the command.";
-    }
+    if (reduced_.needs_two_dates) return cause_in_wall_clock();
     if (is_flaky()) return cause_outside_the_log();
     switch (example_.route) {
       case Route::absent:
         return cause_in_one_machine();
       case Route::loads:
-        return has_two_releases() ? cause_in_upgrade() : cause_in_snapshot();
+        return has_two_releases() ? cause_in_upgrade() : cause_in_snapshot() + digest_hint();
       case Route::reopens:
         return cause_in_reopening();
       case Route::commits_once:
@@ -200,6 +197,19 @@ class ExampleText {
       default:
         return has_two_releases() ? cause_in_upgrade() : cause_outside_the_log();
     }
+  }
+
+  std::string cause_in_wall_clock() const {
+    const std::string reads = " reads the wall clock, which differs between nodes.\n";
+    if (result_.clock_readers.contains("apply()")) {
+      return "apply()" + reads +
+             "  Use entry.time, or let the client put the time into the command.";
+    }
+    std::string calls;
+    for (const std::string& call : result_.clock_readers) {
+      calls.append(calls.empty() ? "" : " or ").append(call);
+    }
+    return calls + reads + "  Use the entry.time of the last command instead." + digest_hint();
   }
 
   std::string cause_in_reopening() const {
@@ -277,7 +287,7 @@ class ExampleText {
     }
     if (result_.kind == Kind::states_differ && !ends_with_command()) {
       return load_call() + " does not restore all that " + save_call() + " writes,\n  or " +
-             save_call() + " leaves out a value or writes a wrong one." + digest_hint();
+             save_call() + " leaves out a value or writes a wrong one.";
     }
     const std::string text = save_call() + " or " + load_call() + " leaves out a field";
     if (!ends_with_command() || result_.kind == Kind::reads_differ) return text + ".";
@@ -293,11 +303,9 @@ class ExampleText {
     return first == second;
   }
 
-  /// Suggests Subject::digest, since stores with equal contents often write different snapshots.
+  /// Suggests a digest, since machines with equal states often write different snapshots.
   std::string digest_hint() const {
-    if (!subject_.durable_machine || subject_.digest || result_.kind != Kind::states_differ) {
-      return {};
-    }
+    if (subject_.digest || result_.kind != Kind::states_differ) return {};
     return "\n  If only the bytes of the snapshots differ, give Subject::digest,\n  or override "
            "capture_for_digest().";
   }

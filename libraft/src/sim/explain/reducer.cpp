@@ -297,7 +297,7 @@ class Reducer {
     };
     Example other = reduced.example;
     other.shares_date = true;
-    reduced.needs_two_dates = reduced.result.has_read_clock && passes(other);
+    reduced.needs_two_dates = !reduced.result.clock_readers.empty() && passes(other);
 
     other = reduced.example;
     if (subject_.machine_version == 1 || other.a_is_earlier || other.b_is_earlier) return;

@@ -4,6 +4,7 @@
 #include <exception>
 #include <memory>
 #include <span>
+#include <type_traits>
 #include <utility>
 
 #include "core/random.hpp"
@@ -16,13 +17,17 @@ namespace raft::sim {
 namespace {
 
 constexpr std::chrono::seconds closing_patience{30};
+/// The nodes whose wall clocks the machines A and B read.
+constexpr NodeId clock_of_a{1};
+constexpr NodeId clock_of_b{2};
 
 /// One machine of a trial. Its functions throw if the user's code fails, and TrialResult::call then
 /// names the call that has failed.
 class FreshMachine {
  public:
-  FreshMachine(char name, bool is_earlier, const Subject& subject, TrialResult& result)
-      : name_(name), is_earlier_(is_earlier), subject_(subject), result_(result) {}
+  FreshMachine(char name, NodeId clock, bool is_earlier, const Subject& subject,
+               TrialResult& result)
+      : name_(name), clock_(clock), is_earlier_(is_earlier), subject_(subject), result_(result) {}
 
   char name() const { return name_; }
   bool is_earlier() const { return is_earlier_; }
@@ -56,71 +61,80 @@ class FreshMachine {
   }
 
   /// Applies the command, and returns the reply that a session would cache for retries.
-  Bytes apply(const RecordedCommand& command, NodeId date_of) {
+  Bytes apply(const RecordedCommand& command) {
     result_.steps.push_back({name_, &command});
-    applied_ = command.index;
-    begin("apply()");
-    const sandbox::Date date(date_on(date_of, command.index));
-    const Bytes& reply = result_.steps.back().reply.emplace(machine_->apply(command.entry()));
-    result_.has_read_clock = result_.has_read_clock || date.was_read();
-    begin("reply_to_remember()");
-    return result_.steps.back().remembered = machine_->reply_to_remember(command.entry(), reply);
+    applied_ = last_command_ = command.index;
+    const Bytes& reply = result_.steps.back().reply.emplace(
+        call("apply()", [&] { return machine_->apply(command.entry()); }));
+    const auto remember = [&] { return machine_->reply_to_remember(command.entry(), reply); };
+    return result_.steps.back().remembered = call("reply_to_remember()", remember);
   }
 
   void commit() {
     if (store_ == nullptr || applied_ == Index{}) return;
-    begin("commit()");
-    store_->commit(applied_, {}).value();
+    call("commit()", [&] { return store_->commit(applied_, {}); }).value();
   }
 
   Bytes save() {
-    begin(is_memory_machine() ? "save()" : "capture()");
-    return read_all(*machine_->capture()).value();
+    return call(is_memory_machine() ? "save()" : "capture()",
+                [&] { return read_all(*machine_->capture()).value(); });
   }
 
-  void load(const Bytes& saved, Index last, std::span<const MetaRecord> meta = {}) {
+  /// The snapshot covers the log up to `last`, and the last command in it is at `last_command`.
+  void load(const Bytes& saved, Index last, Index last_command,
+            std::span<const MetaRecord> meta = {}) {
     applied_ = last;
-    begin(is_memory_machine() ? "load()" : "restore()");
+    last_command_ = last_command;
     const auto snapshot = snapshot_of(saved);
-    (store_ != nullptr ? store_->restore(*snapshot, last, meta) : machine_->restore(*snapshot))
-        .value();
-    begin("on_restored()");
-    machine_->on_restored(last);
+    call(is_memory_machine() ? "load()" : "restore()", [&] {
+      return store_ != nullptr ? store_->restore(*snapshot, last, meta)
+                               : machine_->restore(*snapshot);
+    }).value();
+    call("on_restored()", [&] {
+      machine_->on_restored(last);
+      return true;
+    });
   }
 
   /// Returns the bytes by which the simulated cluster compares the states of replicas.
   Bytes state() {
-    if (subject_.digest) {
-      begin("Subject::digest");
-      return subject_.digest(*machine_);
-    }
-    begin(is_memory_machine() ? "save()" : "capture_for_digest()");
-    return read_all(*machine_->capture_for_digest()).value();
+    if (subject_.digest) return call("Subject::digest", [&] { return subject_.digest(*machine_); });
+    return call(is_memory_machine() ? "save()" : "capture_for_digest()",
+                [&] { return read_all(*machine_->capture_for_digest()).value(); });
   }
 
   std::optional<std::string> check() {
-    begin("Subject::check");
-    return subject_.check(*machine_);
+    return call("Subject::check", [&] { return subject_.check(*machine_); });
   }
 
   /// Runs Subject::read as the simulated cluster does after applying log index `at`. The index
   /// seeds the read's random choices.
   Bytes read(Index at) {
-    begin("Subject::read");
     core::Random random(at.value);
-    return subject_.read(*machine_, [&](std::uint64_t low, std::uint64_t high) {
+    const Draw draw = [&](std::uint64_t low, std::uint64_t high) {
       return random.between(low, high);
-    });
+    };
+    return call("Subject::read", [&] { return subject_.read(*machine_, draw); });
   }
 
  private:
-  void begin(const char* call) {
+  /// Runs the user's code under this machine's date.
+  template <class Function>
+  std::invoke_result_t<Function> call(const char* what, const Function& function) {
+    begin(what);
+    const sandbox::Date date(date_on(clock_, last_command_));
+    auto value = function();
+    if (date.was_read()) result_.clock_readers.insert(what);
+    return value;
+  }
+  void begin(const char* what) {
     result_.machine = name_;
-    result_.call = call;
+    result_.call = what;
   }
   bool is_memory_machine() const { return machine_->as_memory_machine() != nullptr; }
 
   const char name_;
+  const NodeId clock_;
   const bool is_earlier_;
   const Subject& subject_;
   TrialResult& result_;
@@ -128,6 +142,7 @@ class FreshMachine {
   std::unique_ptr<StateMachine> machine_;
   DurableStateMachine* store_ = nullptr;  ///< The same machine, if it is durable.
   Index applied_;
+  Index last_command_;  ///< Determines the date. A snapshot may put `applied_` above it.
 };
 
 class ExampleRun {
@@ -155,9 +170,10 @@ class ExampleRun {
   using Route = Example::Route;
 
   void play() {
-    a_.emplace('A', example_.a_is_earlier, subject_, result_).open();
+    a_.emplace('A', clock_of_a, example_.a_is_earlier, subject_, result_).open();
     if (example_.route != Route::absent) {
-      b_.emplace('B', example_.b_is_earlier, subject_, result_).open();
+      const NodeId clock = example_.shares_date ? clock_of_a : clock_of_b;
+      b_.emplace('B', clock, example_.b_is_earlier, subject_, result_).open();
     }
     inspect(b_.has_value());
     for (const RecordedCommand* command : example_.commands) {
@@ -176,14 +192,14 @@ class ExampleRun {
   void apply(const RecordedCommand& command) {
     ++result_.commands_used;
     last_ = command.index;
-    const Bytes remembered_by_a = a_->apply(command, NodeId{1});
+    const Bytes remembered_by_a = a_->apply(command);
     a_->commit();
     const bool b_waits =
         example_.route == Route::loads && !has_stepped_ && command.index > example_.b_stops_at;
     if (!b_ || b_waits) return inspect(false);
 
     const Bytes reply_of_a = result_.steps.back().reply.value_or(Bytes());
-    const Bytes remembered_by_b = b_->apply(command, NodeId{example_.shares_date ? 1U : 2U});
+    const Bytes remembered_by_b = b_->apply(command);
     compare(Kind::replies_differ, reply_of_a, result_.steps.back().reply.value_or(Bytes()));
     compare(Kind::remembered_replies_differ, remembered_by_a, remembered_by_b);
     const bool b_commits = example_.route != Route::commits_once;
@@ -198,7 +214,7 @@ class ExampleRun {
       const Bytes saved = a_->save();
       note('A', "saves " + (subject_.durable_machine ? "a snapshot" : one_line(saved)));
       note('B', "loads that snapshot");
-      b_->load(saved, example_.step_at);
+      b_->load(saved, example_.step_at, last_);
     } else if (example_.route == Route::reopens) {
       note('B', "closes its store, and opens it again");
       b_->reopen();
@@ -210,9 +226,9 @@ class ExampleRun {
 
   void upgrade_a() {
     const std::size_t steps = result_.steps.size();
-    a_.emplace('A', false, subject_, result_).open();
+    a_.emplace('A', clock_of_a, false, subject_, result_).open();
     for (const auto* command : std::span(example_.commands).first(result_.commands_used)) {
-      a_->apply(*command, NodeId{1});
+      a_->apply(*command);
       a_->commit();
     }
     result_.steps.resize(steps);
@@ -298,12 +314,14 @@ std::optional<std::string> check_each_command(Transcript& transcript, const Subj
 std::optional<std::string> check_loading(const SavedState& saved, const Subject& subject) {
   TrialResult result{.call = "capture()"};
   try {
+    std::optional<sandbox::Date> date(date_on(clock_of_a, saved.last));
     const Bytes snapshot = read_all(*saved.machine.capture()).value();
     const Bytes state = subject.digest ? subject.digest(saved.machine)
                                        : read_all(*saved.machine.capture_for_digest()).value();
-    FreshMachine fresh('B', saved.is_earlier, subject, result);
+    date.reset();
+    FreshMachine fresh('B', clock_of_b, saved.is_earlier, subject, result);
     fresh.open();
-    fresh.load(snapshot, saved.last, saved.meta);
+    fresh.load(snapshot, saved.last, saved.last, saved.meta);
     if (fresh.state() == state) return std::nullopt;
     return "has another state";
   } catch (const std::exception& error) {

@@ -3,6 +3,7 @@
 
 #include <cstdint>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -67,8 +68,8 @@ struct TrialResult {
   /// Kind::read_changes_state, they are A's state before and after the read.
   Bytes first{};
   Bytes second{};
-  bool is_newer_format = false;  ///< The exception is a NewerFormat.
-  bool has_read_clock = false;
+  bool is_newer_format = false;           ///< The exception is a NewerFormat.
+  std::set<std::string> clock_readers{};  ///< The names of the calls that read the wall clock.
 
   bool has_failed() const { return kind != Kind::passed; }
 };

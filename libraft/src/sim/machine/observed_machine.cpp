@@ -6,7 +6,6 @@
 
 #include <libraft/bytes.hpp>
 #include "core/random.hpp"
-#include "sandbox/date.hpp"
 #include "sim/machine/own_command.hpp"
 #include "sim/world/digest.hpp"
 
@@ -15,13 +14,14 @@ namespace {
 
 constexpr std::size_t head_bytes = 24;
 
-/// Reads some bytes first, and then those of another reader.
+/// Reads some bytes first, and then those of another reader, which sees the given date.
 class HeadedReader final : public SnapshotReader {
  public:
-  HeadedReader(Bytes head, std::unique_ptr<SnapshotReader> rest)
-      : head_(std::move(head)), rest_(std::move(rest)) {}
+  HeadedReader(Bytes head, std::unique_ptr<SnapshotReader> rest, std::chrono::milliseconds date)
+      : head_(std::move(head)), rest_(std::move(rest)), date_(date) {}
 
   Result<Bytes> read(std::size_t max) override {
+    const sandbox::Date date(date_);
     if (head_.empty()) return rest_->read(max);
     Bytes slice = head_.substr(0, max);
     head_.erase(0, slice.size());
@@ -31,6 +31,7 @@ class HeadedReader final : public SnapshotReader {
  private:
   Bytes head_;
   std::unique_ptr<SnapshotReader> rest_;
+  std::chrono::milliseconds date_;
 };
 
 /// States are compared at every so many entries, at the same ones on all nodes.
@@ -41,8 +42,9 @@ constexpr std::uint64_t compared_every = 8;
 std::chrono::milliseconds date_on(NodeId node, Index index) {
   using namespace std::chrono_literals;
   const auto apart = 400 * 24h + 1h + 1min + 1s + 1ms;
+  const auto per_entry = node.value % 2 == 0 ? 1000ms : 1ms;
   return 1'000'000'000s + apart * static_cast<std::int64_t>(node.value % 21) +
-         1s * static_cast<std::int64_t>(index.value);
+         per_entry * static_cast<std::int64_t>(index.value);
 }
 
 ObservedMachine::ObservedMachine(NodeId node, std::unique_ptr<StateMachine> machine,
@@ -68,12 +70,14 @@ void ObservedMachine::expect(std::span<const BytesView> commands) {
 
 Bytes ObservedMachine::reply_to_remember(const AppliedEntry& entry, BytesView reply) const {
   if (is_own_command(entry.command)) return Bytes(reply);
+  const sandbox::Date date = own_date();
   Bytes remembered = machine_->reply_to_remember(entry, reply);
   checkers_.remembered(entry.index, digest_of(remembered));
   return remembered;
 }
 
 bool ObservedMachine::applies_again(const AppliedEntry& entry, BytesView remembered) const {
+  const sandbox::Date date = own_date();
   return !is_own_command(entry.command) && machine_->applies_again(entry, remembered);
 }
 
@@ -131,6 +135,7 @@ void ObservedMachine::violated(const char* invariant, const std::string& what,
 }
 
 Bytes ObservedMachine::state_of(StateMachine& machine) {
+  const sandbox::Date date = own_date();
   if (subject_.digest) return subject_.digest(machine);
   return whole(machine.capture_for_digest());
 }
@@ -148,6 +153,7 @@ void ObservedMachine::read_something() {
   const Draw draw = [&](std::uint64_t low, std::uint64_t high) {
     return random.between(low, high);
   };
+  const sandbox::Date date = own_date();
   const Bytes before = state();
   const Bytes reply = subject_.read(*machine_, draw);
   const Bytes after = state();
@@ -168,6 +174,7 @@ void ObservedMachine::compare() {
 
 void ObservedMachine::check() {
   if (!subject_.check) return;
+  const sandbox::Date date = own_date();
   const auto wrong = subject_.check(*machine_);
   if (!wrong) return;
   recorder_.check_failed(applied_);
@@ -179,9 +186,16 @@ void ObservedMachine::compare_state() {
   checkers_.state(node_, applied_, digest_of(state()));
 }
 
+/// Each capture and restore gets a later date than the last, since it may name a file by the date.
+std::chrono::milliseconds ObservedMachine::next_snapshot_date(Index index) {
+  snapshot_date_ = std::max(snapshot_date_, date_on(node_, index));
+  return ++snapshot_date_;
+}
+
 std::unique_ptr<SnapshotReader> ObservedMachine::capture() {
   const Bytes now = state();
-  if (flaw_ != 0 || subject_.digest || whole(machine_->capture()) != now) {
+  if (const sandbox::Date date(next_snapshot_date(applied_));
+      flaw_ != 0 || subject_.digest || whole(machine_->capture()) != now) {
     checkers_.allow_unequal_snapshots();
   }
   Bytes head;
@@ -189,7 +203,8 @@ std::unique_ptr<SnapshotReader> ObservedMachine::capture() {
   out.u64(applied_.value);
   out.u64(digest_of(now));
   out.u64(flaw_);
-  return std::make_unique<HeadedReader>(std::move(head), machine_->capture());
+  const sandbox::Date date(next_snapshot_date(applied_));
+  return std::make_unique<HeadedReader>(std::move(head), machine_->capture(), snapshot_date_);
 }
 
 Result<void> ObservedMachine::restore(SnapshotReader& snapshot) {
@@ -208,6 +223,7 @@ Result<void> ObservedMachine::restore_by(
   const std::uint64_t flaw = in.u64();
   bytes->erase(0, head_bytes);
   recorder_.loads(applied_, applied);
+  const sandbox::Date date(next_snapshot_date(applied));
   const Result<void> restored = restore(*snapshot_of(*bytes));
   if (!restored) return restored;
   applied_ = applied;
@@ -228,6 +244,7 @@ Result<void> ObservedMachine::restore_by(
 
 void ObservedMachine::on_restored(Index last) {
   if (damage_ != nullptr) damage_->is_unreadable = false;
+  const sandbox::Date date = own_date();
   machine_->on_restored(last);
 }
 

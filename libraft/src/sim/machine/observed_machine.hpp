@@ -8,6 +8,7 @@
 #include <optional>
 
 #include <libraft/sim.hpp>
+#include "sandbox/date.hpp"
 #include "sim/checkers/checkers.hpp"
 #include "sim/faults/damage.hpp"
 #include "sim/machine/comparison.hpp"
@@ -18,8 +19,9 @@ namespace raft::sim {
 /// By digest, every command, and where it was first executed.
 using Executions = std::map<std::uint64_t, Index>;
 
-/// What the wall clock shows during apply(): from 2001 to 2024. Two nodes differ in every field,
-/// from the year to the millisecond.
+/// What the wall clock shows to a machine whose last command is at `index`: from 2001 to 2024. The
+/// clocks of two nodes start apart in every field, from the year to the millisecond. Those of
+/// neighbouring ids also run at different speeds, so that they disagree about what has expired.
 std::chrono::milliseconds date_on(NodeId node, Index index);
 
 /// Its captures begin with the last command in them, a digest of the state and the state's flaw, so
@@ -36,6 +38,8 @@ class ObservedMachine final : public StateMachine {
   const StateMachine& inner() const { return *machine_; }
   /// Of the last command that is in the state.
   Index applied() const { return applied_; }
+  /// Gives the thread this node's date while the result lives.
+  sandbox::Date own_date() const { return sandbox::Date(date_on(node_, applied_)); }
   /// Compares the state with that of every other node that was at the same command.
   void compare();
   /// What is compared: the subject's digest, or else capture_for_digest().
@@ -74,6 +78,7 @@ class ObservedMachine final : public StateMachine {
 
  private:
   Bytes whole(const std::unique_ptr<SnapshotReader>& view);
+  std::chrono::milliseconds next_snapshot_date(Index index);
   void check();
   void read_something();
   void compare_state();
@@ -88,6 +93,7 @@ class ObservedMachine final : public StateMachine {
   Damage* damage_ = nullptr;
   Index applied_;
   std::uint64_t flaw_ = 0;
+  std::chrono::milliseconds snapshot_date_{0};  ///< Of the last capture or restore.
   bool is_staged_ = false;  ///< A durable machine has applied commands since its last commit.
   std::unique_ptr<StateMachine> machine_;
 };

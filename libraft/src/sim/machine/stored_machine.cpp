@@ -102,6 +102,7 @@ Result<void> StoredMachine::commit(Index applied, std::span<const MetaRecord> me
   const Index before = committed_;
   std::optional<sandbox::Image> image = draw_trial(16);
   Result<void> result = with_power_cut("commit()", 64, [&] {
+    const sandbox::Date date = observed_.own_date();
     Result<void> committed = machine_.commit(applied, records);
     if (!committed) return committed;
     observed_.committed();

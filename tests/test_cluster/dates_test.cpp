@@ -1,0 +1,174 @@
+// Machines that read the wall clock, in a TestCluster and in the search. Catches a simulator that
+// shows the real date to save(), where every key then looks expired and all snapshots agree.
+#include <catch2/catch.hpp>
+#include <cstdint>
+#include <map>
+#include <set>
+#include <sstream>
+
+#include "test_cluster/counter.hpp"
+
+namespace cluster_test::dates {
+
+using Catch::Contains;
+using raft::sim::Subject;
+
+std::int64_t wall_millis() { return std::chrono::system_clock::now().time_since_epoch() / 1ms; }
+
+enum class Dump { all_keys, skips_expired, erases_expired, time_left };
+
+/// "sa" sets the key "a" for 700 ms, and "ga" gets it.
+struct Cache : raft::MemoryMachine {
+  explicit Cache(Dump kind = Dump::all_keys) : dump(kind) {}
+  virtual std::int64_t now() const { return log_time; }
+
+  std::string apply(const raft::AppliedEntry& entry) override {
+    log_time = entry.time.since_founding / 1ms;
+    const char key = entry.command[1];
+    if (entry.command[0] == 's') ends[key] = now() + 700;
+    return ends.contains(key) && ends[key] > now() ? "hit" : "miss";
+  }
+  std::string save() const override {
+    const std::int64_t time = now();
+    if (dump == Dump::erases_expired) {
+      std::erase_if(ends, [&](const auto& item) { return item.second <= time; });
+    }
+    std::ostringstream out;
+    out << log_time;
+    for (const auto& [key, end] : ends) {
+      if (dump != Dump::all_keys && end <= time) continue;
+      out << ' ' << key << ' ' << (dump == Dump::time_left ? end - time : end);
+    }
+    return out.str();
+  }
+  void load(const std::string& saved) override {
+    ends.clear();
+    std::istringstream in(saved);
+    in >> log_time;
+    const std::int64_t origin = dump == Dump::time_left ? now() : 0;
+    for (char key = 0; in >> key; ends[key] += origin) in >> ends[key];
+  }
+
+  const Dump dump;
+  std::int64_t log_time = 0;
+  mutable std::map<char, std::int64_t> ends;
+};
+
+struct WallClockCache final : Cache {
+  using Cache::Cache;
+  std::int64_t now() const override { return wall_millis(); }
+};
+
+/// Begins its dump with the date, which must fit into 32-bit seconds.
+struct StampedCache : Cache {
+  using Cache::Cache;
+  std::string save() const override {
+    return std::to_string(wall_millis() / 1000) + " " + Cache::save();
+  }
+  void load(const std::string& saved) override {
+    std::size_t length = 0;
+    if (std::stoi(saved, &length) <= 0) throw std::runtime_error("the dump has no date");
+    Cache::load(saved.substr(length));
+  }
+};
+
+struct DigestedCache : StampedCache {
+  using StampedCache::StampedCache;
+  std::unique_ptr<raft::SnapshotReader> capture_for_digest() override {
+    return raft::snapshot_of(Cache::save());  // NOLINT(bugprone-parent-virtual-call): no stamp.
+  }
+};
+
+template <class Machine>
+Subject subject_of(Dump dump = Dump::all_keys, const std::string& verbs = "sg") {
+  return {.machine = [=] { return std::make_unique<Machine>(dump); },
+          .command =
+              [=](const raft::sim::Draw& draw, std::uint64_t) {
+                return std::string{verbs[draw(0, verbs.size())], "abc"[draw(0, 3)]};
+              }};
+}
+
+// These two return the report, which is empty if the seed passes.
+
+std::string in_test_cluster(const Subject& subject, std::uint64_t seed) try {
+  TestCluster cluster(subject, seed);
+  const auto draw = [&](std::uint64_t low, std::uint64_t high) { return cluster.draw(low, high); };
+  cluster.start_faults();
+  for (std::uint64_t number = 0; number < 60; ++number) {
+    cluster.run_for(150ms);
+    error_of([&] { cluster.node({draw(1, 4)}).execute(subject.command(draw, number)); });
+  }
+  cluster.stop_faults();
+  cluster.await_agreement();
+  cluster.finish();
+  return {};
+} catch (const TestFailure& failure) {
+  return failure.what();
+}
+
+std::string in_search(const Subject& subject, std::uint64_t seed) {
+  const raft::sim::Options options{.nodes = 3, .operations = 100};
+  const auto violations = raft::sim::run(seed, options, subject).violations;
+  return violations.empty() ? "" : raft::sim::report_of(violations.front(), options, subject);
+}
+
+template <class Matcher>
+void check_reports(const Subject& subject, const Matcher& matcher) {
+  for (std::uint64_t seed = 1; seed <= 3; ++seed) {
+    CHECK_THAT(in_test_cluster(subject, seed), matcher);
+    CHECK_THAT(in_search(subject, seed), matcher);
+  }
+}
+
+TEST_CASE("expiry by the wall clock is found, whatever the dump leaves out", "[dates]") {
+  const Dump dump =
+      GENERATE(Dump::all_keys, Dump::skips_expired, Dump::erases_expired, Dump::time_left);
+  CAPTURE(dump);
+  for (const char* verbs : {"sg", "s"}) {
+    check_reports(subject_of<WallClockCache>(dump, verbs),
+                  Contains("Likely cause: apply() reads the wall clock") && !Contains("digest"));
+  }
+  check_reports(subject_of<Cache>(dump), Catch::Equals(""));
+}
+
+TEST_CASE("a dump may contain the date if the machine has a digest", "[dates]") {
+  check_reports(subject_of<StampedCache>(), Contains("Likely cause: save() reads the wall clock") &&
+                                                Contains("capture_for_digest()"));
+  check_reports(subject_of<DigestedCache>(), Catch::Equals(""));
+}
+
+TEST_CASE("a machine may name its dumps by the date", "[dates]") {
+  struct Naming final : DigestedCache {
+    using DigestedCache::DigestedCache;
+    std::string save() const override {
+      const auto name = std::chrono::system_clock::now();
+      if (!names.insert(name).second) throw std::runtime_error("the file exists");
+      return DigestedCache::save();
+    }
+    mutable std::set<std::chrono::system_clock::time_point> names;
+  };
+  check_reports(subject_of<Naming>(), Catch::Equals(""));
+}
+
+TEST_CASE("neither a run nor its explanation shows the real date to save or load", "[dates]") {
+  static std::set<std::int64_t> seen;
+  struct Forgetful final : Cache {
+    using Cache::Cache;
+    std::int64_t now() const override {
+      seen.insert(wall_millis());
+      return log_time;
+    }
+    void load(const std::string& saved) override {
+      Cache::load(saved);
+      log_time = 0;
+    }
+  };
+  for (std::uint64_t seed = 1; seed <= 4; ++seed) {
+    CHECK_THAT(in_test_cluster(subject_of<Forgetful>(Dump::time_left), seed),
+               Contains("Likely cause: load()") && Contains("capture_for_digest()"));
+  }
+  const std::chrono::sys_days limit = 2025y / 1 / 1;
+  CHECK(*seen.rbegin() < limit.time_since_epoch() / 1ms);
+}
+
+}  // namespace cluster_test::dates
