@@ -1,8 +1,8 @@
 #!/usr/bin/env -S python3 -B
-"""Reports each sample in the guide and the simulator's page that differs from the ledger's source.
+"""Reports each sample in three pages of the library's manual that differs from its example.
 
 A sample's first line is a comment with the name of its file. Indentation does not count, and a
-line `// ...` stands for any lines in between.
+line `// ...` or `# ...` stands for any lines in between.
 """
 import re
 import sys
@@ -18,14 +18,14 @@ def without_indentation(text: str) -> str:
 def is_quotation(sample: str) -> bool:
     title, _, body = sample.partition("\n")
     file = ROOT / "libraft/examples" / title.split()[-1]
-    parts = without_indentation(body).split("\n// ...")
+    parts = re.split(r"\n(?://|#) \.\.\.", without_indentation(body))
     pattern = ".*".join(re.escape(part) for part in parts)
     return file.is_file() and bool(re.search(pattern, without_indentation(file.read_text()), re.S))
 
 
 def main() -> int:
     faults = []
-    for page in ("guide.md", "simulator.md"):
+    for page in ("guide.md", "simulator.md", "existing-server.md"):
         text = (ROOT / "docs/library" / page).read_text()
         samples = re.findall(r"^```(?:cpp|cmake)\n(.*?)^```$", text, re.M | re.S)
         faults += [] if samples else [f"{page} has no samples"]
