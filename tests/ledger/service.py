@@ -1,7 +1,9 @@
 #!/usr/bin/env -S python3 -B
 """service.py PROGRAM: runs the ledger example on real processes, through every flag and request."""
 import json
+import shutil
 import signal
+import ssl
 import subprocess
 import sys
 from pathlib import Path
@@ -10,6 +12,7 @@ from rig import checks
 from rig.checks import Wrong, expect
 from rig.ports import HOST, take_ports
 from rig.process import Console, scratch
+from rig.tls import tls_flags
 
 PATIENCE = 120
 DEPOSIT = 'deposit {"account":"ann","cents":500}'
@@ -25,7 +28,7 @@ class Node(Console):
         super().__init__(folder, name or f"ledger-{number}", PATIENCE)
         self.feed = Path(folder) / f"feed-{name or number}"
         self.words = [program, f"--id={number}", f"--data={folder}/data-{name or number}",
-                      f"--feed={self.feed}"]
+                      f"--feed={self.feed}", f"--tls={folder}"]
         self.requests = 0
 
     def begin(self, *flags):
@@ -79,12 +82,16 @@ def main(program, folder):
         refused = subprocess.run([program, *flags], capture_output=True, text=True, cwd=folder)
         expect(refused.returncode == 2 and "usage: " in refused.stderr, f"{flags} are taken")
 
+    tls_flags(folder)
+    shutil.copy(folder / "node.pem", folder / "ca.pem")
     addresses = [f"{HOST}:{port}" for port in take_ports(4)]
     members = f"--members={addresses[0]},{addresses[1]}"
     one, two, three = (Node(program, folder, number) for number in (1, 2, 3))
     for node in (one, two):
         node.begin(members, "--hold-version=1")
     serves_version_1(one, two)
+    shown = ssl.get_server_certificate((HOST, int(addresses[0].split(":")[1])))
+    expect(shown == (folder / "node.pem").read_text(), "the Raft port has another certificate")
     expect(one.answer(f"backup {folder}/backup").startswith("saved up to "), "no backup")
 
     for node, priority in ((one, 1), (two, 5)):

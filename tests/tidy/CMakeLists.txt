@@ -26,3 +26,8 @@ set_source_files_properties(source_tree.cpp PROPERTIES SKIP_PRECOMPILE_HEADERS O
   COMPILE_DEFINITIONS "LIBRAFT_SOURCE_FOLDER=\"${PROJECT_SOURCE_DIR}\"")
 set_source_files_properties(text_test.cpp PROPERTIES SKIP_PRECOMPILE_HEADERS ON
   COMPILE_DEFINITIONS "CLANG_FORMAT=\"${clang_format}\"")
+
+raft_test(tidy_version QUICK SOURCES version_test.cpp USES raft_util_headers)
+foreach(part MAJOR MINOR PATCH)
+  target_compile_definitions(tidy_version PRIVATE PROJECT_${part}=${PROJECT_VERSION_${part}})
+endforeach()

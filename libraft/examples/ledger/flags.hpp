@@ -14,6 +14,7 @@ inline constexpr const char* usage = R"(usage: ledger --id=N --data=DIRECTORY [F
   --members=HOST:PORT,...  bootstraps a cluster of the nodes 1, 2, ... at these addresses
   --listen=HOST:PORT --join=HOST:PORT
                            joins a running cluster instead
+  --tls=DIRECTORY          uses TLS between the nodes, with node.pem, node.key and ca.pem
   --restore=FILE           bootstraps the cluster from a backup
   --priority=N             the voter with the highest priority leads
   --hold-version=N         keeps the cluster at this version of the ledger
@@ -48,6 +49,10 @@ inline void take_flag(const std::string& name, const std::string& value, Flags& 
     options.node.listen = value;
   } else if (name == "--join") {
     options.group.founding.join = {value};
+  } else if (name == "--tls") {
+    options.node.tls = raft::TlsFiles{.certificate = value + "/node.pem",
+                                      .key = value + "/node.key",
+                                      .authority = value + "/ca.pem"};
   } else if (name == "--restore") {
     options.group.founding.backup = value;
   } else if (name == "--priority") {

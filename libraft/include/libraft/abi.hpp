@@ -8,6 +8,8 @@
 // no layout.
 #pragma once
 
+#include <libraft/version.hpp>
+
 // _GLIBCXX_DEBUG changes the layout of all containers of the standard library.
 #ifdef _GLIBCXX_DEBUG
 #define LIBRAFT_STD_ABI [[gnu::abi_tag("glibcxx_debug")]]

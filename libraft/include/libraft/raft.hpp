@@ -18,3 +18,4 @@
 #include <libraft/state_machine.hpp>
 #include <libraft/status.hpp>
 #include <libraft/types.hpp>
+#include <libraft/version.hpp>
