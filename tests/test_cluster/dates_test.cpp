@@ -150,6 +150,25 @@ TEST_CASE("a machine may name its dumps by the date", "[dates]") {
   check_reports(subject_of<Naming>(), Catch::Equals(""));
 }
 
+// Such a machine may open a RocksDB there, which sometimes fails at a date in the past.
+TEST_CASE("a machine's own restore keeps the real date, and its expiry is still judged",
+          "[dates]") {
+  struct Streaming final : raft::StateMachine {
+    explicit Streaming(Dump dump) : cache(dump) {}
+    std::string apply(const raft::AppliedEntry& entry) override { return cache.apply(entry); }
+    std::unique_ptr<raft::SnapshotReader> capture() override { return cache.capture(); }
+    raft::Result<void> restore(raft::SnapshotReader& snapshot) override {
+      if (wall_millis() < made - 24h / 1ms) throw std::runtime_error("the date is in the past");
+      return cache.restore(snapshot);
+    }
+    WallClockCache cache;
+    const std::int64_t made = wall_millis();
+  };
+  check_reports(subject_of<Streaming>(Dump::skips_expired, "g"), Catch::Equals(""));
+  check_reports(subject_of<Streaming>(Dump::skips_expired),
+                Contains("apply() reads the wall clock"));
+}
+
 TEST_CASE("neither a run nor its explanation shows the real date to save or load", "[dates]") {
   static std::set<std::int64_t> seen;
   struct Forgetful final : Cache {

@@ -76,8 +76,8 @@ class FreshMachine {
   }
 
   Bytes save() {
-    return call(is_memory_machine() ? "save()" : "capture()",
-                [&] { return read_all(*machine_->capture()).value(); });
+    return snapshot_call(is_memory_machine() ? "save()" : "capture()",
+                         [&] { return read_all(*machine_->capture()).value(); });
   }
 
   /// The snapshot covers the log up to `last`, and the last command in it is at `last_command`.
@@ -86,11 +86,11 @@ class FreshMachine {
     applied_ = last;
     last_command_ = last_command;
     const auto snapshot = snapshot_of(saved);
-    call(is_memory_machine() ? "load()" : "restore()", [&] {
+    snapshot_call(is_memory_machine() ? "load()" : "restore()", [&] {
       return store_ != nullptr ? store_->restore(*snapshot, last, meta)
                                : machine_->restore(*snapshot);
     }).value();
-    call("on_restored()", [&] {
+    snapshot_call("on_restored()", [&] {
       machine_->on_restored(last);
       return true;
     });
@@ -126,6 +126,12 @@ class FreshMachine {
     auto value = function();
     if (date.was_read()) result_.clock_readers.insert(what);
     return value;
+  }
+  /// The same for taking or loading a snapshot, with the exception of date_for_snapshots().
+  template <class Function>
+  std::invoke_result_t<Function> snapshot_call(const char* what, const Function& function) {
+    begin(what);
+    return is_memory_machine() ? call(what, function) : function();
   }
   void begin(const char* what) {
     result_.machine = name_;
@@ -314,8 +320,9 @@ std::optional<std::string> check_each_command(Transcript& transcript, const Subj
 std::optional<std::string> check_loading(const SavedState& saved, const Subject& subject) {
   TrialResult result{.call = "capture()"};
   try {
-    std::optional<sandbox::Date> date(date_on(clock_of_a, saved.last));
+    auto date = date_for_snapshots(saved.machine, date_on(clock_of_a, saved.last));
     const Bytes snapshot = read_all(*saved.machine.capture()).value();
+    date.emplace(date_on(clock_of_a, saved.last));
     const Bytes state = subject.digest ? subject.digest(saved.machine)
                                        : read_all(*saved.machine.capture_for_digest()).value();
     date.reset();

@@ -14,14 +14,13 @@ namespace {
 
 constexpr std::size_t head_bytes = 24;
 
-/// Reads some bytes first, and then those of another reader, which sees the given date.
+/// Reads some bytes first, and then those of another reader.
 class HeadedReader final : public SnapshotReader {
  public:
-  HeadedReader(Bytes head, std::unique_ptr<SnapshotReader> rest, std::chrono::milliseconds date)
-      : head_(std::move(head)), rest_(std::move(rest)), date_(date) {}
+  HeadedReader(Bytes head, std::unique_ptr<SnapshotReader> rest)
+      : head_(std::move(head)), rest_(std::move(rest)) {}
 
   Result<Bytes> read(std::size_t max) override {
-    const sandbox::Date date(date_);
     if (head_.empty()) return rest_->read(max);
     Bytes slice = head_.substr(0, max);
     head_.erase(0, slice.size());
@@ -31,7 +30,6 @@ class HeadedReader final : public SnapshotReader {
  private:
   Bytes head_;
   std::unique_ptr<SnapshotReader> rest_;
-  std::chrono::milliseconds date_;
 };
 
 /// States are compared at every so many entries, at the same ones on all nodes.
@@ -45,6 +43,12 @@ std::chrono::milliseconds date_on(NodeId node, Index index) {
   const auto per_entry = node.value % 2 == 0 ? 1000ms : 1ms;
   return 1'000'000'000s + apart * static_cast<std::int64_t>(node.value % 21) +
          per_entry * static_cast<std::int64_t>(index.value);
+}
+
+std::optional<sandbox::Date> date_for_snapshots(StateMachine& machine,
+                                                std::chrono::milliseconds date) {
+  if (machine.as_memory_machine() == nullptr) return std::nullopt;
+  return std::optional<sandbox::Date>(std::in_place, date);
 }
 
 ObservedMachine::ObservedMachine(NodeId node, std::unique_ptr<StateMachine> machine,
@@ -186,15 +190,15 @@ void ObservedMachine::compare_state() {
   checkers_.state(node_, applied_, digest_of(state()));
 }
 
-/// Each capture and restore gets a later date than the last, since it may name a file by the date.
-std::chrono::milliseconds ObservedMachine::next_snapshot_date(Index index) {
+/// Each save() and load() gets a later date than the last, since it may name a file by the date.
+std::optional<sandbox::Date> ObservedMachine::next_snapshot_date(Index index) {
   snapshot_date_ = std::max(snapshot_date_, date_on(node_, index));
-  return ++snapshot_date_;
+  return date_for_snapshots(*machine_, ++snapshot_date_);
 }
 
 std::unique_ptr<SnapshotReader> ObservedMachine::capture() {
   const Bytes now = state();
-  if (const sandbox::Date date(next_snapshot_date(applied_));
+  if (const auto date = next_snapshot_date(applied_);
       flaw_ != 0 || subject_.digest || whole(machine_->capture()) != now) {
     checkers_.allow_unequal_snapshots();
   }
@@ -203,8 +207,8 @@ std::unique_ptr<SnapshotReader> ObservedMachine::capture() {
   out.u64(applied_.value);
   out.u64(digest_of(now));
   out.u64(flaw_);
-  const sandbox::Date date(next_snapshot_date(applied_));
-  return std::make_unique<HeadedReader>(std::move(head), machine_->capture(), snapshot_date_);
+  const auto date = next_snapshot_date(applied_);
+  return std::make_unique<HeadedReader>(std::move(head), machine_->capture());
 }
 
 Result<void> ObservedMachine::restore(SnapshotReader& snapshot) {
@@ -223,7 +227,7 @@ Result<void> ObservedMachine::restore_by(
   const std::uint64_t flaw = in.u64();
   bytes->erase(0, head_bytes);
   recorder_.loads(applied_, applied);
-  const sandbox::Date date(next_snapshot_date(applied));
+  const auto date = next_snapshot_date(applied);
   const Result<void> restored = restore(*snapshot_of(*bytes));
   if (!restored) return restored;
   applied_ = applied;
@@ -244,7 +248,7 @@ Result<void> ObservedMachine::restore_by(
 
 void ObservedMachine::on_restored(Index last) {
   if (damage_ != nullptr) damage_->is_unreadable = false;
-  const sandbox::Date date = own_date();
+  const auto date = next_snapshot_date(applied_);
   machine_->on_restored(last);
 }
 

@@ -24,6 +24,12 @@ using Executions = std::map<std::uint64_t, Index>;
 /// neighbouring ids also run at different speeds, so that they disagree about what has expired.
 std::chrono::milliseconds date_on(NodeId node, Index index);
 
+/// Gives the thread this date if the machine is a MemoryMachine. Other machines keep the real date
+/// in capture() and restore(), where they may open a database: RocksDB fails to open if it
+/// schedules its periodic tasks for an earlier time than a task that is running.
+std::optional<sandbox::Date> date_for_snapshots(StateMachine& machine,
+                                                std::chrono::milliseconds date);
+
 /// Its captures begin with the last command in them, a digest of the state and the state's flaw, so
 /// that a restored state can be judged whatever the user's machine is.
 class ObservedMachine final : public StateMachine {
@@ -78,7 +84,7 @@ class ObservedMachine final : public StateMachine {
 
  private:
   Bytes whole(const std::unique_ptr<SnapshotReader>& view);
-  std::chrono::milliseconds next_snapshot_date(Index index);
+  std::optional<sandbox::Date> next_snapshot_date(Index index);
   void check();
   void read_something();
   void compare_state();
