@@ -4,7 +4,7 @@
 #include <boost/beast/core/string.hpp>
 #include <boost/beast/http/basic_parser.hpp>
 #include <boost/version.hpp>
-#include <list>
+#include <map>
 #include <string>
 
 #include <libraft/settings.hpp>
@@ -167,7 +167,8 @@ struct RequestReader::Parser final : http::basic_parser<true> {
       place = view(value);
       return;
     }
-    place = joined.emplace_back(std::string(*place) + ", " + std::string(view(value)));
+    std::string& list = joined.try_emplace(&place, *place).first->second;
+    place = list.append(", ").append(view(value));
   }
 
   std::size_t on_body_impl(beast::string_view bytes, beast::error_code&) override {
@@ -195,9 +196,10 @@ struct RequestReader::Parser final : http::basic_parser<true> {
   bool length_is_number = true;
   bool encoding_is_chunked = false;
   bool unknown_expectation = false;
-  std::string_view field;         // The present one.
-  std::string_view repeated;      // It takes one value, and came twice.
-  std::list<std::string> joined;  // Views point into it.
+  std::string_view field;     // The present one.
+  std::string_view repeated;  // It takes one value, and came twice.
+  // The text of each header that came in several fields. The header's view points into it.
+  std::map<const std::optional<std::string_view>*, std::string> joined;
 };
 
 std::optional<Problem> RequestReader::Parser::unfit_fields() const {
