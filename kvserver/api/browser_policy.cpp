@@ -31,6 +31,8 @@ std::string_view host_of(std::string_view authority) {
 
 // Whether a page of another origin is behind the request. Another port is another origin.
 bool is_foreign(const RequestHeaders& headers, std::string_view authority, bool writes_by_get) {
+  // Any page can ask for a prefetch, which Chromium sends with the "none" of a typed address.
+  if (headers.is_speculative) return true;
   if (const auto& site = headers.fetch_site) return *site != "same-origin" && *site != "none";
   if (headers.origin) return !iequals(authority_of(*headers.origin), authority);
   // For an image or a link, browsers say nothing of this to a server on another machine without

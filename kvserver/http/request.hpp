@@ -35,6 +35,7 @@ struct RequestHeaders {
   // Parts of a write.
   std::optional<std::string_view> content_range{};
   std::optional<std::string_view> ttl{};  ///< X-KV-TTL.
+  bool is_speculative = false;            ///< A browser's prefetch or prerender.
 };
 
 inline bool is_browser(const RequestHeaders& headers) {

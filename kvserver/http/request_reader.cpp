@@ -79,6 +79,13 @@ bool has_folded_line(std::string_view head) {
   return head.find("\n ") != head.npos || head.find("\n\t") != head.npos;
 }
 
+// Sec-Purpose is the standard field. Older browsers send one of the other two.
+bool marks_speculation(beast::string_view name, beast::string_view value) {
+  return beast::iequals(name, "Sec-Purpose") ||
+         (value == "prefetch" &&
+          (beast::iequals(name, "Purpose") || beast::iequals(name, "X-Moz")));
+}
+
 }  // namespace
 
 // Holds views of the fields that we use, and the body.
@@ -153,6 +160,7 @@ struct RequestReader::Parser final : http::basic_parser<true> {
         if (beast::iequals(name_text, "X-KV-TTL")) keep(headers.ttl, value);
         if (beast::iequals(name_text, "Last-Event-ID")) keep(headers.last_event_id, value);
         if (beast::iequals(name_text, "Sec-Fetch-Site")) keep(headers.fetch_site, value);
+        if (marks_speculation(name_text, value)) headers.is_speculative = true;
     }
   }
 
