@@ -33,6 +33,9 @@ Response redirect_to(const std::string& leader, const Call& call) {
   return response;
 }
 
+// No handler of a read or of a public route looks at the body.
+bool uses_body(Right needed) { return needed >= Right::write; }
+
 class ServiceDialog final : public Dialog {
  public:
   ServiceDialog(Service& service, Client& client) : service_(service), client_(client) {
@@ -95,6 +98,11 @@ Answer Service::serve(Call& call) {
     call.access.begun = std::max(call.access.begun, call.client.resumed_at());
   check_page(call.request, route.right, host_names_);
   call.permit = authorize(route.right, call.request.headers.authorization.value_or(""));
+  // The token was not valid yet when screen() saw it.
+  if (call.request.dropped_bytes != 0 && uses_body(route.right)) {
+    throw Problem{ProblemCode::overloaded,
+                  "the tokens were reloaded while this request arrived; send it again"};
+  }
   // Every node may give a stale answer, so there is no better one to redirect to.
   const bool may_redirect = call.redirects(route) && call.level() != raft::ReadLevel::stale;
   return may_redirect ? serve_or_redirect(call, route) : handle(call, route);
@@ -136,8 +144,16 @@ boost::asio::awaitable<Replies> Service::write_now(Call& call, const Command& co
 }
 
 void Service::set_tokens(std::shared_ptr<const Tokens> tokens) {
-  tokens_ = std::move(tokens);
+  {
+    const std::lock_guard lock(tokens_mutex_);
+    tokens_.swap(tokens);
+  }
   cache_.watchers().notify();
+}
+
+std::shared_ptr<const Tokens> Service::share_tokens() const {
+  const std::lock_guard lock(tokens_mutex_);
+  return tokens_;
 }
 
 void Service::set_certified_names(const std::vector<std::string>& names) {
@@ -163,6 +179,18 @@ Pipelining Service::pipelining_of(const Request& request) const {
   if (target->query.empty()) return Pipelining::in_order;
   const auto query = Query::parse(target->query);
   return query && query->find("index") != nullptr ? Pipelining::waits : Pipelining::in_order;
+}
+
+Screening Service::screen(const Request& request) const {
+  const auto tokens = share_tokens();
+  if (!tokens) return {};
+  const auto target = split_target(request.target);
+  const Route* const route = target ? match_route(request.method, target->path) : nullptr;
+  const Right needed = route != nullptr ? route->right : Right::none;
+  const std::string_view authorization = request.headers.authorization.value_or("");
+  const Right held = tokens->right_of(authorization);
+  return {.is_authorized = held != Right::none && (!authorization.empty() || needed == Right::read),
+          .needs_body = uses_body(needed) && held >= needed};
 }
 
 void Service::schedule(std::function<void()> step) {

@@ -4,6 +4,7 @@
 
 #include <boost/asio/awaitable.hpp>
 #include <memory>
+#include <mutex>
 #include <utility>
 
 #include "kvserver/api/call.hpp"
@@ -16,7 +17,7 @@
 
 namespace kv {
 
-/// Runs on the cache's executor only.
+/// Runs on the cache's executor only, except where Responder allows any thread.
 class Service final : public Responder {
  public:
   /// The cache, the counters, which `/metrics` shows, and the log, if there is one, outlive it.
@@ -46,6 +47,8 @@ class Service final : public Responder {
   std::unique_ptr<Dialog> connect(Client& client) override;
   bool is_health_check(std::string_view target) const override;
   Pipelining pipelining_of(const Request& request) const override;
+  bool has_tokens() const override { return share_tokens() != nullptr; }
+  Screening screen(const Request& request) const override;
   void schedule(std::function<void()> step) override;
   RaftFields position() const override;
   bool draining() const override { return cache_.draining(); }
@@ -70,6 +73,8 @@ class Service final : public Responder {
   Answer handle(Call& call, const Route& route);
   boost::asio::awaitable<Replies> write_now(Call& call, const Command& command);
   Answer serve_or_redirect(Call& call, const Route& route);
+  /// tokens() for any thread.
+  std::shared_ptr<const Tokens> share_tokens() const;
 
   Cache& cache_;
   const RouteLimits limits_;
@@ -77,6 +82,8 @@ class Service final : public Responder {
   RequestLog* const log_;
   std::vector<std::string> host_names_;
   EventWriter events_;
+  // Only the cache's executor changes `tokens_`, so it needs the mutex to write, but not to read.
+  mutable std::mutex tokens_mutex_;
   std::shared_ptr<const Tokens> tokens_;
 };
 

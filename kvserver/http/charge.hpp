@@ -18,6 +18,7 @@ class Charge {
   Charge(const Charge&) = delete;
   Charge& operator=(const Charge&) = delete;
 
+  std::uint64_t amount() const { return amount_; }
   void set(std::uint64_t amount) {
     if (amount != amount_) total_ += amount - std::exchange(amount_, amount);
   }

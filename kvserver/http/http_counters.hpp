@@ -27,11 +27,12 @@ struct HttpCounters {
   /// How many there were of each status.
   std::array<std::map<unsigned, std::uint64_t>, route_class_count> replies;
   Total connections_open = 0;
-  Total connections_arriving = 0;  ///< Accepted, and on their way to an I/O thread.
-  Total connections_regular = 0;   ///< Open, and no spare ones.
-  Total connections_unended = 0;   ///< Their clients may still get something.
+  Total connections_arriving = 0;      ///< Accepted, and on their way to an I/O thread.
+  Total connections_regular = 0;       ///< Open, and no spare ones.
+  Total connections_unauthorized = 0;  ///< Regular, and without an authorized request so far.
+  Total connections_unended = 0;       ///< Their clients may still get something.
   Total connections_accepted = 0;
-  Total connections_refused = 0;  ///< Above the cap.
+  Total connections_refused = 0;  ///< Above the cap, or unauthorized and closed at the cap.
   Total connections_idle = 0;     ///< Closed because nothing came.
   Total connections_slow = 0;     ///< Cut: a head, body or reply took too long.
   Total requests_pipelined = 0;   ///< Unanswered, and not the first of their run.

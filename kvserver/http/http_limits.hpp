@@ -34,7 +34,8 @@ struct HttpLimits {
   /// not count. Above the limit, connections read one request at a time.
   std::size_t all_pipelined_max = 4096;
   std::size_t connections_max = 4096;
-  /// At the connection limit, a new connection replaces one that has been idle at least this long.
+  /// At the connection limit, a new connection replaces one that has been unauthorized or idle at
+  /// least this long.
   raft::Duration rest_min = std::chrono::seconds(1);
   /// How many spare connections are accepted beyond `connections_max`. Each may send one health
   /// check (/livez, /readyz) within `spare_deadline`; otherwise it receives a "too many

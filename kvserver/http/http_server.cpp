@@ -127,7 +127,7 @@ class HttpServer::Impl : public std::enable_shared_from_this<Impl> {
       if (error) {
         warn("cannot accept a connection: " + error.message());
       } else {
-        loops_[setup_->counters.connections_accepted++ % loops_.size()]->admit(std::move(socket));
+        next_loop().admit(std::move(socket));
       }
       // Trying again at once would spin: the connection that cannot be taken stays in the queue.
       if (is_shortage(error)) {
@@ -139,6 +139,20 @@ class HttpServer::Impl : public std::enable_shared_from_this<Impl> {
         co_await pause.async_wait(asio::as_tuple(asio::use_awaitable));
       }
     }
+  }
+
+  // The loops take turns. A loop can close only its own connections, so at the limit the turn
+  // passes to one that has an unauthorized connection.
+  IoLoop& next_loop() {
+    HttpCounters& counters = setup_->counters;
+    const std::uint64_t turn = counters.connections_accepted++;
+    const bool is_full = counters.connections_arriving + counters.connections_regular >=
+                         setup_->limits.connections_max;
+    for (std::size_t skipped = 0; is_full && skipped < loops_.size(); ++skipped) {
+      IoLoop& loop = *loops_[(turn + skipped) % loops_.size()];
+      if (loop.has_unauthorized()) return loop;
+    }
+    return *loops_[turn % loops_.size()];
   }
 
   void warn(const std::string& line) {

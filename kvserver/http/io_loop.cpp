@@ -4,6 +4,7 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <atomic>
 #include <boost/asio/steady_timer.hpp>
 #include <ctime>
 #include <random>
@@ -27,6 +28,7 @@ class IoLoop::Connections : public std::enable_shared_from_this<Connections> {
   }
 
   HttpShared& shared() { return *shared_; }
+  bool has_unauthorized() const { return has_unauthorized_; }
 
   void admit(const asio::ip::tcp& protocol, int descriptor) {
     const HttpSetup& setup = *shared_->setup;
@@ -39,7 +41,7 @@ class IoLoop::Connections : public std::enable_shared_from_this<Connections> {
     }
     std::erase_if(spares_, [](const auto& spare) { return spare->is_closed(); });
     const std::uint64_t open = setup.counters.connections_regular;
-    const bool is_spare = open >= setup.limits.connections_max && !close_idle();
+    const bool is_spare = open >= setup.limits.connections_max && !make_room();
     sessions_.push_back(serve_client(std::move(socket), shared_, is_spare));
     if (!is_spare) return;
     if (shared_->now - warned_ >= std::chrono::seconds(1)) {
@@ -60,6 +62,7 @@ class IoLoop::Connections : public std::enable_shared_from_this<Connections> {
     refresh_time();
     for (const auto& session : sessions_) session->check_deadline();
     std::erase_if(sessions_, [](const auto& session) { return session->is_closed(); });
+    has_unauthorized_ = oldest_unauthorized() != nullptr;
     sweep_timer_.expires_after(shared_->setup->limits.sweep);
     sweep_timer_.async_wait([self = shared_from_this()](const boost::system::error_code&) {
       if (!self->is_closed_) self->sweep();
@@ -75,6 +78,30 @@ class IoLoop::Connections : public std::enable_shared_from_this<Connections> {
   }
 
  private:
+  // Closes a connection in favour of a new one. Returns false if none may be closed.
+  bool make_room() {
+    HttpCounters& counters = shared_->setup->counters;
+    if (HttpSession* const session = oldest_unauthorized()) {
+      ++counters.connections_refused;
+      session->close();
+      has_unauthorized_ = oldest_unauthorized() != nullptr;
+      return true;
+    }
+    // A flood of connections that are too young to be closed must not displace authorized ones.
+    return 2 * counters.connections_unauthorized <= counters.connections_regular && close_idle();
+  }
+
+  // Null unless that connection has had `rest_min` for its handshake and its first request.
+  HttpSession* oldest_unauthorized() const {
+    if (shared_->setup->counters.connections_unauthorized == 0) return nullptr;
+    for (const auto& session : sessions_) {
+      const auto since = session->unauthorized_since();
+      if (!since) continue;
+      return shared_->now - *since >= shared_->setup->limits.rest_min ? session.get() : nullptr;
+    }
+    return nullptr;
+  }
+
   // Closes the connection that has been idle longest, to make room for a new one. Returns false if
   // no connection of this loop has been idle for at least `rest_min`.
   bool close_idle() {
@@ -104,9 +131,10 @@ class IoLoop::Connections : public std::enable_shared_from_this<Connections> {
   const std::shared_ptr<HttpShared> shared_;
   const std::size_t spares_max_;
   bool is_closed_ = false;
+  std::atomic<bool> has_unauthorized_ = false;  ///< Read by the thread that accepts connections.
   HttpShared::Clock::time_point warned_{};
   std::time_t second_ = 0;
-  /// All sessions, including those being refused. Closed sessions stay until the next sweep.
+  /// All sessions, oldest first, including spare ones. Closed sessions stay until the next sweep.
   std::vector<std::shared_ptr<HttpSession>> sessions_;
   /// The sessions that exceed the connection limit, oldest first.
   std::vector<std::shared_ptr<HttpSession>> spares_;
@@ -152,6 +180,8 @@ void IoLoop::admit(asio::ip::tcp::socket socket) {
     --counters.connections_arriving;
   });
 }
+
+bool IoLoop::has_unauthorized() const { return connections_->has_unauthorized(); }
 
 void IoLoop::set_tls(HttpTls tls) {
   mailbox_->send(

@@ -24,6 +24,8 @@ class IoLoop {
   IoLoop& operator=(const IoLoop&) = delete;
 
   void admit(boost::asio::ip::tcp::socket socket);
+  /// Whether the loop had, a moment ago, an unauthorized connection that a new one may replace.
+  bool has_unauthorized() const;
   void set_tls(HttpTls tls);
   /// Closes each connection as soon as it is idle.
   void drain();
@@ -34,7 +36,7 @@ class IoLoop {
   const std::shared_ptr<const HttpSetup> setup_;
   std::unique_ptr<boost::asio::io_context> context_;  // Null if the loop has no thread of its own.
   std::shared_ptr<Mailbox> mailbox_;
-  // Accessed only by tasks that run on the loop's thread.
+  // Accessed only by tasks that run on the loop's thread, and by has_unauthorized().
   std::shared_ptr<Connections> connections_;
   std::thread thread_;
 };

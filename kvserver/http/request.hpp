@@ -2,6 +2,7 @@
 #pragma once
 
 #include <chrono>
+#include <cstddef>
 #include <cstdint>
 #include <functional>
 #include <optional>
@@ -50,6 +51,7 @@ struct Request {
   std::string body;
   bool is_encrypted = false;                        ///< It came over TLS.
   std::chrono::steady_clock::time_point arrived{};  ///< It had been received completely by then.
+  std::size_t dropped_bytes = 0;  ///< Received, but not kept in `body`. See Screening.
 };
 
 /// The connection that a request came from, as its handler sees it.

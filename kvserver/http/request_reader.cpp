@@ -101,6 +101,7 @@ struct RequestReader::Parser final : http::basic_parser<true> {
   Request request;
   bool is_http_1_0 = false;
   bool expects_continue = false;
+  bool keeps_body = true;
 
  private:
   void on_request_impl(http::verb, beast::string_view name, beast::string_view path, int version,
@@ -180,7 +181,11 @@ struct RequestReader::Parser final : http::basic_parser<true> {
   }
 
   std::size_t on_body_impl(beast::string_view bytes, beast::error_code&) override {
-    request.body.append(bytes.data(), bytes.size());
+    if (keeps_body) {
+      request.body.append(bytes.data(), bytes.size());
+    } else {
+      request.dropped_bytes += bytes.size();
+    }
     return bytes.size();
   }
   std::size_t on_chunk_body_impl(std::uint64_t, beast::string_view bytes,
@@ -324,6 +329,12 @@ std::size_t RequestReader::read_body(std::string_view bytes) {
 std::size_t RequestReader::fail(Problem problem) {
   problem_ = std::move(problem);
   return 0;
+}
+
+void RequestReader::drop_body() {
+  parser_->keeps_body = false;
+  request().dropped_bytes += request().body.size();
+  std::string().swap(request().body);
 }
 
 void RequestReader::next() {

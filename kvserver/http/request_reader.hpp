@@ -43,6 +43,8 @@ class RequestReader {
   bool expects_continue() const;
   bool keeps_alive() const;
   bool is_http_1_0() const;
+  /// Frees the body. The rest of it is still parsed and limited, but not kept.
+  void drop_body();
 
   /// Forgets the request and its bytes.
   void next();

@@ -53,6 +53,13 @@ enum class Pipelining : std::uint8_t {
   waits,     ///< A watch or long poll. It may block, so it is the last of its pipelined batch.
 };
 
+/// Which of the server's shared resources a request may hold, judged by its head. This grants no
+/// access: every request still goes to Dialog::serve().
+struct Screening {
+  bool is_authorized = true;  ///< The client has a valid token, or may read without one.
+  bool needs_body = true;     ///< If false, the body is dropped as it arrives.
+};
+
 /// The application behind the HTTP server. Used on the server's executor only, unless a function
 /// says otherwise.
 class Responder {
@@ -66,6 +73,10 @@ class Responder {
   virtual bool is_health_check(std::string_view target) const = 0;
   /// Returns the pipelining rule for `request`. Any thread may call this.
   virtual Pipelining pipelining_of(const Request& request) const = 0;
+  /// Whether clients have to authenticate. Any thread may call this.
+  virtual bool has_tokens() const = 0;
+  /// Judges a request whose body may be incomplete. Any thread may call this.
+  virtual Screening screen(const Request& request) const = 0;
   /// Queues one step of long-running work, to run when it will not delay urgent work. `step` never
   /// runs within this call.
   virtual void schedule(std::function<void()> step) = 0;

@@ -109,6 +109,7 @@ class Session final : public HttpSession,
     socket_.close();
     close_pipeline();
     unended_.set(0);
+    unauthorized_.set(0);
     regular_.set(0);
     open_.set(0);
   }
@@ -116,6 +117,9 @@ class Session final : public HttpSession,
   bool is_closed() const override { return phase_ == Phase::closed; }
   std::optional<Clock::time_point> idle_since() const override {
     return is_idle() && !is_spare_ ? std::optional(since()) : std::nullopt;
+  }
+  std::optional<Clock::time_point> unauthorized_since() const override {
+    return unauthorized_.amount() != 0 ? std::optional(opened_) : std::nullopt;
   }
 
  private:
@@ -147,11 +151,12 @@ class Session final : public HttpSession,
   }
 
   // Without I/O threads, many large uploads are long work for the service's thread. So are those
-  // that were rejected.
+  // that were rejected, or whose bodies are dropped.
   void receive() {
     const bool is_body = phase_ == Phase::reading && has_head();
     const bool is_upload =
-        is_body && body_bytes() >= upload_bytes_min && socket_.are_uploads_many();
+        is_body && (dropped_bytes() >= upload_bytes_min ||
+                    (body_bytes() >= upload_bytes_min && socket_.are_uploads_many()));
     const bool is_bulk = is_upload || phase_ == Phase::lingering;
     if (!is_bulk || executor_ != shared_->setup->executor) return socket_.receive(is_body);
     if (std::exchange(is_receive_scheduled_, true)) return;
@@ -204,12 +209,14 @@ class Session final : public HttpSession,
   bool read_request() {
     if (socket_.input().empty()) return false;
     RequestReader& reader = next().reader;
+    const bool had_head = reader.has_head();
     socket_.consume(reader.read(socket_.input()));
     next_->is_head = reader.has_head() && reader.request().method == Method::head;
     next_->is_http_1_0 = reader.has_head() && reader.is_http_1_0();
     if (reader.problem()) return reject(*reader.problem());
     if (!reader.has_head()) return false;
     if (is_spare_ && !service_.is_health_check(reader.request().target)) return reject(refusal());
+    if (!had_head) screen(reader);
     next_->body_bytes.set(body_bytes());
     if (!has_room_for_body(limits_, counters_, body_bytes())) {
       return reject({ProblemCode::overloaded, "too many request bodies are in flight"});
@@ -219,6 +226,14 @@ class Session final : public HttpSession,
     reader.request().arrived = socket_.received_at();
     next_->keeps_alive = reader.keeps_alive() && !is_spare_;
     return true;
+  }
+
+  // Keeps a client without a token from holding what others need. Most reads skip the question.
+  void screen(RequestReader& reader) {
+    if (unauthorized_.amount() == 0 && reader.is_complete() && body_bytes() == 0) return;
+    const Screening screening = service_.screen(reader.request());
+    if (screening.is_authorized) unauthorized_.set(0);
+    if (!screening.needs_body) reader.drop_body();
   }
 
   // All earlier requests are answered by now, so an interim reply stands in its place.
@@ -245,7 +260,7 @@ class Session final : public HttpSession,
       if (age <= (shared_->is_draining ? limits_.sweep : limits_.idle)) return;
       ++counters_.connections_idle;
       phase_ = Phase::ending;
-    } else if (awaits_body_ ? body_pace_.is_slow(shared_->now, body_bytes())
+    } else if (awaits_body_ ? body_pace_.is_slow(shared_->now, body_bytes() + dropped_bytes())
                             : !socket_.is_sending() && age > limits_.head_deadline) {
       ++counters_.connections_slow;
       fail({ProblemCode::request_timeout, "the request arrives too slowly"});
@@ -281,6 +296,7 @@ class Session final : public HttpSession,
   }
   bool has_head() const { return next_ && next_->reader.has_head(); }
   std::size_t body_bytes() const { return next_->reader.request().body.size(); }
+  std::size_t dropped_bytes() const { return next_->reader.request().dropped_bytes; }
 
   // --- replies ---
 
@@ -390,8 +406,11 @@ class Session final : public HttpSession,
   const HttpLimits& limits_ = shared_->setup->limits;
   HttpCounters& counters_ = shared_->setup->counters;
   const bool is_spare_;
+  const Clock::time_point opened_ = Clock::now();
   Charge open_{counters_.connections_open, 1};
   Charge regular_{counters_.connections_regular, is_spare_ ? 0U : 1U};
+  Charge unauthorized_{counters_.connections_unauthorized,
+                       !is_spare_ && service_.has_tokens() ? 1U : 0U};
   Charge unended_{counters_.connections_unended, 1};
   const asio::any_io_executor executor_;
   ClientSocket socket_;

@@ -20,6 +20,8 @@ class HttpSession {
   virtual bool is_closed() const = 0;
   /// Since when nothing is asked and nothing owed. Absent: something is.
   virtual std::optional<HttpShared::Clock::time_point> idle_since() const = 0;
+  /// When the connection was opened, if it holds a regular place and has never been authorized.
+  virtual std::optional<HttpShared::Clock::time_point> unauthorized_since() const = 0;
 };
 
 /// Begins to serve a client. `is_spare`: one beyond the cap, see HttpLimits.
