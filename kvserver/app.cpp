@@ -141,6 +141,7 @@ class App {
     if (Failure failure = read_secrets()) return failure;
     if (Failure failure = open_folder()) return failure;
     if (launch_.replaces) {
+      if (Failure failure = refuse_token_without_tls(options_)) return failure;
       if (Failure failure = prepare_replacement(options_, contacts_, log_)) return failure;
     }
     if (Failure failure = open_node()) return failure;

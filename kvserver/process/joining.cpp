@@ -17,6 +17,7 @@
 #include <libraft/offline.hpp>
 #include "kvserver/process/exit_code.hpp"
 #include "kvserver/process/replacing.hpp"
+#include "kvserver/process/secrets.hpp"
 #include "kvserver/process/system.hpp"
 
 namespace kv {
@@ -79,6 +80,10 @@ asio::awaitable<std::optional<raft::Founding>> Joining::decide() {
   // An interrupted join may not have added this node, so contact the --join addresses again.
   const bool asks_again = identity.joining && !options_.join.empty();
   if (identity.cluster && !asks_again) co_return resume(identity);
+  if (const Failure failure = refuse_token_without_tls(options_)) {
+    shutdown_.fail(failure.exit_code, failure.text);
+    co_return std::nullopt;
+  }
   if (!options_.restore.empty()) {
     // Wait about a second, so that two restores in quick succession start at different log indexes.
     // A restored log starts at the wall-clock time in microseconds, rounded up to a multiple of

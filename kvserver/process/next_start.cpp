@@ -34,6 +34,8 @@ Failure check_files(const Options& options, std::vector<std::string>& warnings) 
   const auto secrets = read_secrets(options);
   if (!secrets) return {exit_code::usage, secrets.error().detail};
   warnings = secrets->warnings;
+  Failure refusal = refuse_token_without_tls(options);
+  if (refusal && content_of(options.data) != FolderContent::data) return refusal;
   const auto contacts = read_contacts(options);
   return contacts ? verify_restore(options) : Failure{exit_code::usage, contacts.error().detail};
 }

@@ -139,6 +139,7 @@ std::string read_join(const std::string& text, Options& to) {
   to.join_wait = input::word(text) == "wait";
   if (to.join_wait) return {};
   for (std::string_view part : input::list(text)) {
+    if (part.starts_with("https://")) to.join_names_https = true;
     // The flags for TLS say how to connect.
     for (const std::string_view scheme : {"http://", "https://"}) {
       if (part.starts_with(scheme)) part.remove_prefix(scheme.size());
@@ -501,6 +502,11 @@ void warn_of_slips(const Settings& settings, const Options& options,
     if (settings.text(name).empty()) continue;
     warnings.push_back(name + " = '" + printable(settings.text(name)) +
                        "' is ignored, since --dev runs a temporary node");
+  }
+  if (options.join_lacks_tls()) {
+    warnings.emplace_back(
+        "--join has an https:// address, but without --tls-cert and --tls-key this node uses plain "
+        "HTTP, and sends no token");
   }
   if (!options.restore.empty() && !options.is_founder()) {
     warnings.push_back("--restore is ignored on this node; give it to node " +

@@ -33,6 +33,7 @@ struct Options {
   bool bootstrap = false;
   std::string restore;              ///< A backup to found the cluster on; empty: none.
   std::vector<raft::Address> join;  ///< HTTP addresses.
+  bool join_names_https = false;    ///< One of them was written with https://.
   bool join_wait = false;
   bool joins_as_learner = false;  ///< No flag: a replacement sets it.
   raft::Duration join_timeout{0};
@@ -57,6 +58,8 @@ struct Options {
   std::uint32_t priority = 1;
   std::optional<std::size_t> io_threads;  ///< Absent: as the usable cores suggest.
 
+  /// Whether --join asks for HTTPS, although this node would connect without TLS.
+  bool join_lacks_tls() const { return join_names_https && !tls; }
   /// This node's entry in `members`; null if it has none.
   const raft::InitialMember* listed() const;
   /// Whether this is the node that writes the first entry of a new cluster, and so reads `restore`.

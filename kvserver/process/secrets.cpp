@@ -3,6 +3,7 @@
 #include <utility>
 
 #include <libraft/node.hpp>
+#include "kvserver/process/exit_code.hpp"
 
 namespace kv {
 namespace {
@@ -75,7 +76,14 @@ raft::Result<Contacts> read_contacts(const Options& options) {
   if (options.join_token_file.empty()) return Contacts{options.join, *tls, ""};
   const auto token = read_token(options.join_token_file, Right::admin);
   if (!token) return token.error();
-  return Contacts{options.join, *tls, *token};
+  return Contacts{options.join, *tls, options.join_lacks_tls() ? "" : *token};
+}
+
+Failure refuse_token_without_tls(const Options& options) {
+  if (!options.join_lacks_tls() || options.join_token_file.empty()) return {};
+  return {exit_code::usage,
+          "--join has an https:// address, but this node has no TLS and would send its token in "
+          "clear text; add --tls-cert and --tls-key, or write http:// if the cluster has no TLS"};
 }
 
 }  // namespace kv

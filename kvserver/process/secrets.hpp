@@ -8,6 +8,7 @@
 #include <libraft/error.hpp>
 #include "kvserver/api/tokens.hpp"
 #include "kvserver/http/tls.hpp"
+#include "kvserver/process/data_folder.hpp"
 #include "kvserver/process/find_cluster.hpp"
 #include "kvserver/process/options.hpp"
 
@@ -32,5 +33,9 @@ raft::Result<Secrets> read_secrets(const Options& options);
 /// a certificate must instead match the host name and be issued by --join-ca or a system CA.
 /// Returns invalid_argument if a file cannot be used.
 raft::Result<Contacts> read_contacts(const Options& options);
+
+/// Fails if read_contacts() withholds the token, which it does if Options::join_lacks_tls(). Only a
+/// node that has yet to join needs the token.
+Failure refuse_token_without_tls(const Options& options);
 
 }  // namespace kv
