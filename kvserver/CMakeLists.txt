@@ -16,7 +16,7 @@ add_library(kvserver_http STATIC EXCLUDE_FROM_ALL
   cache/read_marks.cpp cache/reads.cpp cache/scheduler.cpp cache/watchers.cpp cache/writes.cpp
   http/client.cpp http/client_socket.cpp http/http_server.cpp http/io_loop.cpp http/pipeline.cpp http/problem.cpp
   http/request_reader.cpp http/response.cpp http/session.cpp http/silence.cpp http/tls.cpp
-  input/lines.cpp input/values.cpp
+  input/lines.cpp input/paths.cpp input/values.cpp
   legacy/converter.cpp
   process/bench.cpp process/caretaker.cpp process/cores.cpp process/data_folder.cpp process/find_cluster.cpp process/offline.cpp process/options.cpp
   process/joining.cpp process/next_start.cpp process/replacing.cpp process/shutdown.cpp process/system.cpp

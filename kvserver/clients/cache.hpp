@@ -95,6 +95,13 @@ inline std::string or_variable(const std::string& given, const char* variable) {
   return value != nullptr ? value : given;
 }
 
+// Returns `path` for a message, unless it may be a key or token in place of its file's path.
+inline std::string shown_path(const std::string& path) {
+  const std::string first = path.substr(0, path.find('/', path.find_first_not_of('/')));
+  const bool is_path = path.size() < 16 || ::access(first.c_str(), F_OK) == 0;
+  return is_path ? path : "(not shown, since it may be a secret)";
+}
+
 // Returns the decoded value of a query's parameter.
 inline std::optional<std::string> parameter_in(const std::string& query, const std::string& name) {
   const std::size_t found = ("&" + query).find("&" + name + "=");
@@ -314,7 +321,7 @@ class TlsConnection final : public Connection {
     const auto check = [&](const std::string& what, const std::string& file) {
       if (!error) return;
       const std::string why = std::ifstream(file) ? error.message() : "it cannot be read";
-      throw std::invalid_argument(what + " " + file + " is unusable: " + why);
+      throw std::invalid_argument(what + " " + shown_path(file) + " is unusable: " + why);
     };
     if (files.ca.empty()) context->set_default_verify_paths(error);
     if (!files.ca.empty()) {
@@ -1328,7 +1335,8 @@ class Cache {
     read.files = {or_variable(given.ca, "KV_CA"), or_variable(given.cert, "KV_CERT"),
                   or_variable(given.key, "KV_KEY")};
     if (read.files.cert.empty() && !read.files.key.empty()) {
-      throw std::invalid_argument("the key " + read.files.key + " is given without a certificate");
+      throw std::invalid_argument("the key " + cache_detail::shown_path(read.files.key) +
+                                  " is given without a certificate");
     }
     read.token = read_token(given);
     return read;
@@ -1348,7 +1356,8 @@ class Cache {
     if (has_prefix(text, "\xef\xbb\xbf")) text.erase(0, 3);  // The byte order mark.
     std::string token = cache_detail::trimmed(text);
     if (token.empty() && !file.empty()) {
-      throw std::invalid_argument("the token file " + file + " is empty or cannot be read");
+      throw std::invalid_argument("the token file " + cache_detail::shown_path(file) +
+                                  " is empty or cannot be read");
     }
     const auto is_blank = [](unsigned char byte) { return byte <= ' ' || byte == 0x7f; };
     if (token.empty() || std::any_of(token.begin(), token.end(), is_blank)) {

@@ -1,7 +1,7 @@
 // A client of kvserver for Node.js 18, Deno or Bun. One Cache serves any number of concurrent
 // calls. cache.d.mts has the types.
 import { X509Certificate, randomUUID } from "node:crypto";
-import { readFileSync } from "node:fs";
+import { existsSync, readFileSync } from "node:fs";
 import http from "node:http";
 import https from "node:https";
 import { resolve as absolute } from "node:path";
@@ -173,8 +173,18 @@ function readSetting(what, path) {
   try {
     return path ? readFileSync(path) : undefined;
   } catch (cause) {
+    if (mayBeSecret(path)) {  // The cause quotes the path.
+      throw new TypeError(
+        `cannot read ${what} (not shown, since it may be a secret): ${cause.code}`);
+    }
     throw new TypeError(`cannot read ${what}: ${cause.message}`, { cause });
   }
+}
+
+// Whether this may be a key or token that was given in place of its file's path.
+function mayBeSecret(path) {
+  const text = String(path.pathname ?? path);
+  return Buffer.byteLength(text) >= 16 && !existsSync(text.match(/^[/\\]*[^/\\]*/)[0]);
 }
 
 // Yields the whole lines of a watch, and ends when its connection does.
@@ -421,7 +431,8 @@ export class Cache {
     const isTokenGiven = token !== undefined || tokenFile !== undefined;
     this.#token = isTokenGiven ? token : env.KV_TOKEN;
     const file = isTokenGiven ? tokenFile : env.KV_TOKEN_FILE;
-    this.#tokenFile = file && typeof file === "string" ? absolute(file) : file;
+    const isPath = file && typeof file === "string" && !mayBeSecret(file);
+    this.#tokenFile = isPath ? absolute(file) : file;
     this.#failsFast = options[FAILS_FAST];
     this.#scheme = ca || cert ? "https" : "http";
     if (key && !cert) throw new TypeError("a client key (KV_KEY) needs its certificate (KV_CERT)");

@@ -226,10 +226,22 @@ def _setting(argument: Path | None, variable: str) -> str:
     return os.environ.get(variable, "") if argument is None else os.fspath(argument)
 
 
+def _may_be_secret(path: str) -> bool:
+    """Whether this may be a key or token that was given in place of its file's path."""
+    first = re.split(r"(?<=[^/\\])[/\\]", path)[0]
+    return len(os.fsencode(path)) >= 16 and not os.path.exists(first)
+
+
+def _shown(path: str) -> str:
+    return "(not shown, since it may be a secret)" if _may_be_secret(path) else path
+
+
 def _file_setting(argument: Path | None, variable: str) -> str:
     """Returns an absolute path, since the file may be read again after a chdir."""
-    path = _setting(argument, variable)
-    return path and str(pathlib.Path(os.fsdecode(path)).absolute())
+    path = os.fsdecode(_setting(argument, variable) or "")
+    if not path or _may_be_secret(path):  # After a folder's name, a secret would be shown.
+        return path
+    return str(pathlib.Path(path).absolute())
 
 
 @functools.lru_cache(maxsize=256)
@@ -1023,13 +1035,14 @@ class Cache:
     def _tls(self) -> ssl.SSLContext:
         # gevent replaces the class, and a context from before its patch no longer works.
         if not isinstance(self._context, ssl.SSLContext):
-            what = f"the CA {self._ca}"
+            what = f"the CA {_shown(self._ca)}"
             try:
                 context = ssl.create_default_context(cafile=self._ca or None)
                 if self._ca:  # The cluster's CA may be an intermediate one.
                     context.verify_flags |= _X509_V_FLAG_PARTIAL_CHAIN
                 if self._cert:
-                    what = f"the client certificate {self._cert} with its key {self._key}"
+                    what = (f"the client certificate {_shown(self._cert)} "
+                            f"with its key {_shown(self._key)}")
                     context.load_cert_chain(self._cert, self._key or None)
             except OSError as error:
                 raise ValueError(f"cannot load {what}: {error}") from error
@@ -1045,6 +1058,7 @@ class Cache:
                     self._file_token = file.read().strip() or self._file_token
             except OSError as error:
                 if not self._file_token:
+                    error.filename = _shown(self._token_file)
                     raise ValueError(f"cannot read the token file: {error}") from error
             token = self._file_token
         elif not token:

@@ -78,6 +78,15 @@ send() {
   return 1
 }
 
+# Sets `_file` to the path $1, unless that may be a key or token in place of its file's path.
+# Programs get the placeholder too, since they would quote the secret in their errors.
+cache_path() {
+  local LC_ALL=C
+  _file=$1
+  [[ ${#1} -lt 16 || $1 == pkcs11:* || ($1 =~ ^/*[^/]* && -e ${BASH_REMATCH[0]}) ]] ||
+    _file="(not shown, since it may be a secret)"
+}
+
 # Leaves the reason in `value` if a setting is unusable.
 cache_read_settings() {
   local _file _try
@@ -86,11 +95,11 @@ cache_read_settings() {
   if [ -z "$token" ] && [ -n "${KV_TOKEN_FILE:-}" ]; then
     # A rewrite leaves the file empty or absent for a moment, and a subshell remembers no token.
     for _try in {1..40}; do
-      token=$(cat -- "$KV_TOKEN_FILE" 2>/dev/null) && [ -n "$token" ] && break
+      cache_path "$KV_TOKEN_FILE"
+      token=$(cat -- "$_file" 2>/dev/null) && [ -n "$token" ] && break
       sleep 0.05
     done
-    [ -n "$token" ] || token=$(cat -- "$KV_TOKEN_FILE") ||
-      value="cannot read the token file $KV_TOKEN_FILE"
+    [ -n "$token" ] || token=$(cat -- "$_file") || value="cannot read the token file $_file"
   fi
   if [[ ${token#$'\xef\xbb\xbf'} =~ ^[[:space:]]*([^[:space:][:cntrl:]]+)[[:space:]]*$ ]]; then
     token=${BASH_REMATCH[1]}
@@ -103,11 +112,14 @@ cache_read_settings() {
     if [ -n "$token" ] && grep -qsi authorization: "$_file"; then _curlrc=$_file; fi
     break
   done
-  [ -z "${KV_CA:-}" ] || scheme=https tls+=(--cacert "$KV_CA")
-  [ -z "${KV_CERT:-}" ] || scheme=https tls+=(--cert "${KV_CERT//:/\\:}")
+  cache_path "${KV_CA:-}"
+  [ -z "$_file" ] || scheme=https tls+=(--cacert "$_file")
+  cache_path "${KV_CERT:-}"
+  [ -z "$_file" ] || scheme=https tls+=(--cert "${_file//:/\\:}")
   # Without a certificate, a KV_KEY that names no PEM file is a variable of the script's own.
   if [ -n "${KV_KEY:-}" ] && [ -n "${KV_CERT:-}" ]; then
-    tls+=(--key "$KV_KEY")
+    cache_path "$KV_KEY"
+    tls+=(--key "$_file")
   elif [ -f "${KV_KEY:-}" ] && grep -qs -e -----BEGIN -- "$KV_KEY"; then
     value="a client key (KV_KEY) needs its certificate (KV_CERT)"
   fi
@@ -300,7 +312,7 @@ cache_fill_once() {
 # need helpers begin by defining them.
 eval "$(
   _helpers=$(declare -f cache_read_settings cache_read_durations cache_attempt cache_usage \
-    cache_refused cache_output cache_add_absent cache_release_fill_lock)
+    cache_path cache_refused cache_output cache_add_absent cache_release_fill_lock)
   for _name in send cache_set cache_delete cache_incr cache_fill_once; do
     _definition=$(declare -f "$_name")
     printf '%s() {\n%s\n%s\n}\n' "$_name" "$_helpers" "${_definition#*$'\n'}"

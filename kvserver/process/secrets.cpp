@@ -1,20 +1,34 @@
 #include "kvserver/process/secrets.hpp"
 
+#include <boost/algorithm/string/replace.hpp>
 #include <utility>
 
 #include <libraft/node.hpp>
+#include "kvserver/input/paths.hpp"
 #include "kvserver/process/exit_code.hpp"
 
 namespace kv {
 namespace {
 
+// read_server_tls(), whose error does not quote a key that was given in place of a path.
+raft::Result<HttpTls> read_tls(const std::string& certificate, const std::string& key,
+                               const std::string& authority) {
+  auto tls = read_server_tls(certificate, key, authority);
+  if (tls) return tls;
+  raft::Error error = tls.error();
+  for (const std::string& file : {certificate, key, authority}) {
+    boost::replace_all(error.detail, "'" + file + "'", "'" + input::shown_path(file) + "'");
+  }
+  return error;
+}
+
 raft::Result<void> read_certificates(const Options& options, Secrets& secrets) {
   const auto& [certificate, key, authority] = *options.tls;
-  auto tls = read_server_tls(certificate, key, authority);
+  auto tls = read_tls(certificate, key, authority);
   if (!tls) return tls.error();
   secrets.expiry = first_expiry(*tls);
   if (!options.http_certificate.empty()) {
-    tls = read_server_tls(options.http_certificate, options.http_key, options.join_authority);
+    tls = read_tls(options.http_certificate, options.http_key, options.join_authority);
     if (!tls) return tls.error();
     const CertificateExpiry expiry = first_expiry(*tls);
     if (expiry.time < secrets.expiry.time) {

@@ -9,6 +9,7 @@
 
 #include "kvserver/api/target.hpp"
 #include "kvserver/input/lines.hpp"
+#include "kvserver/input/paths.hpp"
 #include "kvserver/input/values.hpp"
 
 namespace kv {
@@ -60,6 +61,13 @@ std::string in_one_line(const std::string& value) {
   for (const std::string_view part : input::list(value)) line.append(part).append(",");
   line.pop_back();
   return line;
+}
+
+// The value of a setting for messages. A certificate's file may hold the key too.
+std::string shown_value(const std::string& name, const std::string& value) {
+  const bool names_secret =
+      name.ends_with("-key") || name.ends_with("-cert") || name.ends_with("token-file");
+  return in_one_line(names_secret ? input::shown_path(value) : value);
 }
 
 std::string source_name(const std::string& origin) {
@@ -124,9 +132,10 @@ void Settings::add_file(const std::string& path) {
     const std::string_view literal = input::trim(rest.substr(0, rest.find('#')));
     const std::string value = clean_value(name, before_comment(rest), literal);
     if (is_cut_by_comment(rest)) {
-      warnings_.push_back(place + "the # in " + printable(rest, shown_bytes_max) +
+      warnings_.push_back(place + "the # in " +
+                          printable(shown_value(name, std::string(rest)), shown_bytes_max) +
                           " begins a comment, so the value is " +
-                          printable(value, shown_bytes_max) +
+                          printable(shown_value(name, value), shown_bytes_max) +
                           "; put the value in quotes, or a blank before the comment");
     }
     parsed.options.emplace_back(name, std::vector{value});
@@ -150,7 +159,7 @@ bool Settings::is_typed(const std::string& name) const {
 void Settings::reject(const std::string& name, const std::string& expected) const {
   const auto place = places_.find(name);
   throw Usage{(place != places_.end() ? place->second : "") + "--" + name + "=" +
-              printable(in_one_line(text(name))) + ": " + expected};
+              printable(shown_value(name, text(name))) + ": " + expected};
 }
 
 std::string Settings::print() const {
@@ -159,7 +168,7 @@ std::string Settings::print() const {
     const std::string& name = flag->long_name();
     const auto origin = origins_.find(name);
     // Print `print-config` as false, so that the output can be used as a configuration file.
-    const std::string value = name == "print-config" ? "false" : in_one_line(text(name));
+    const std::string value = name == "print-config" ? "false" : shown_value(name, text(name));
     const char* const quote = value.find_first_of("#;") == std::string::npos ? "" : "\"";
     lines.append(name).append(" = ").append(quote).append(value).append(quote).append("  # ");
     lines.append(origin == origins_.end() ? "default" : origin->second).append("\n");
@@ -193,11 +202,14 @@ bool Settings::is_list(const std::string& name) const {
 }
 
 void Settings::add(const po::parsed_options& parsed, const std::string& origin) {
+  std::string previous;  // A stray word may be the rest of this setting's unquoted value.
   for (const po::option& given : parsed.options) {
     const std::string value = given.value.empty() ? "" : given.value.front();
     if (given.string_key.empty() || given.position_key != -1) {
-      throw Usage{"stray word '" + printable(value) + "'; flags begin with --"};
+      throw Usage{"stray word '" + printable(shown_value(previous, value)) +
+                  "'; flags begin with --"};
     }
+    previous = given.string_key;
     const auto first = origins_.emplace(given.string_key, origin).first;
     if (first->second != origin) warn_if_overridden(given.string_key, value, origin);
   }
@@ -211,8 +223,8 @@ void Settings::warn_if_overridden(const std::string& name, const std::string& va
   const bool is_switch = flags_.find(name, false).semantic()->min_tokens() == 0;
   const bool is_same = is_switch ? input::boolean(value) == is_on(name) : value == text(name);
   if (is_same || value.empty()) return;
-  const auto shown = [](const std::string& whole) {
-    return "'" + printable(in_one_line(whole), shown_bytes_max) + "'";
+  const auto shown = [&name](const std::string& whole) {
+    return "'" + printable(shown_value(name, whole), shown_bytes_max) + "'";
   };
   warnings_.push_back(name + " = " + shown(value) + " in " + source_name(origin) +
                       " is ignored, since " + source_name(origins_.at(name)) + " gives " +
