@@ -253,7 +253,7 @@ constexpr Flag security_flags[] = {
     {"http-key", "", "FILE", read_path<&Options::http_key>, "PEM file with its private key"},
     {"join-ca", "", "FILE", read_path<&Options::join_authority>,
      "PEM file with the CA of the other nodes' --http-cert (default: the system's CAs)"},
-    {"insecure", "false", "", read_switch<&Options::insecure>,
+    {"insecure", "false", "", check_switch,
      "allow a --raft address other than loopback without TLS"},
     {"token-file", "", "FILE", read_path<&Options::token_file>,
      "file with the tokens of clients, lines ROLE TOKEN; ROLE is read, write or admin"},
@@ -351,7 +351,7 @@ po::options_description describe(const Topic& topic) {
 // Without TLS a client that can reach the Raft port can take over the cluster.
 void check_raft_address(const Settings& settings, const Options& options) {
   const bool is_encrypted = options.tls && !options.tls->authority.empty();
-  if (!is_loopback(options.raft) && !is_encrypted && !options.insecure) {
+  if (!is_loopback(options.raft) && !is_encrypted && !settings.is_on("insecure")) {
     settings.reject(
         "raft",
         "other machines can reach it and it is not encrypted; add --tls-cert, --tls-key "

@@ -25,8 +25,7 @@ struct Options {
   std::string http_certificate;         ///< Empty: the HTTP port has that of `tls`.
   std::string http_key;
   std::string join_authority;  ///< Empty: see read_contacts().
-  bool insecure = false;
-  std::string token_file;  ///< Empty: clients need no token.
+  std::string token_file;      ///< Empty: clients need no token.
   raft::NodeId node;
   std::string data;                          ///< Empty with --dev: temporary.
   std::vector<raft::InitialMember> members;  ///< The founders, by ascending id; empty: none.
