@@ -32,6 +32,8 @@ if(TARGET kvserver)
   fuzz_target(batch_fuzz.cpp kvserver_http libraft::raft raft_util)
   target_sources(fuzz_batch PRIVATE ../http/fake_backend.cpp)
   fuzz_target(config_fuzz.cpp kvserver_http libraft::raft raft_util)
+  fuzz_target(request_fuzz.cpp kvserver_http libraft::raft raft_util)
+  target_sources(fuzz_request PRIVATE ../storage/counted_heap.cpp)
   fuzz_target(tokens_fuzz.cpp kvserver_http libraft::raft raft_util)
 endif()
 

@@ -32,3 +32,9 @@ raft_test(http_test QUICK
     ${PROJECT_SOURCE_DIR}/tests/support/certificates.cpp
   USES kvserver_http libraft::raft)
 target_compile_definitions(http_test PRIVATE HTTP_API_DOCUMENT="${PROJECT_SOURCE_DIR}/docs/server/http-api.md")
+
+# A program of its own, since it replaces operator new.
+raft_test(parser_memory_test QUICK
+  SOURCES parser_memory_test.cpp ../storage/counted_heap.cpp
+  USES kvserver_http libraft::raft raft_util)
+set_source_files_properties(../storage/counted_heap.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)

@@ -101,6 +101,10 @@ TEST_CASE("what is refused never reaches the cluster", "[http][web-pages]") {
   CHECK(client.ask(get("/set?key=a&value=b", "Sec-Fetch-Site: cross-site\r\n")).status == 403);
   CHECK(client.ask("GET /get?key=a HTTP/1.1\r\nHost: evil.example\r\n\r\n").status == 421);
   CHECK(client.ask(put("/v1/kv/a", "b", "Origin: http://evil.example\r\n")).status == 403);
+  for (const std::string field : {"Sec-Purpose: prefetch", "Sec-Purpose: prefetch;prerender",
+                                  "Purpose: prefetch", "X-moz: prefetch"}) {
+    CHECK(client.ask(get("/del?key=a", field + "\r\nSec-Fetch-Site: none\r\n")).status == 403);
+  }
   CHECK(f.backend.commands.empty());
   CHECK(client.ask(put("/v1/kv/a", "b", "Origin: http://test\r\n")).status == 201);
 }
