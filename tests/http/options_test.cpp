@@ -214,7 +214,7 @@ TEST_CASE("settings are read as people write and save them", "[http][options]") 
          "MAX_DATA=1GB\rjoin = https://a:1/, b:2\rallow-host = 'a.example, b.example'\r"
          "log-level = WARN\ridle-timeout = 75\rdefault-ttl = 1d\r";
   const Words words{"--node=1", "--send-to-all", "yes", "--config=" + file};
-  const Options options = good(words, {{"KVSERVER_INSECURE", "\"True\""}}).options;
+  const Options options = good(words, {{"KVSERVER_KEEP_SLOW_LEADER", "\"True\""}}).options;
   CHECK(options.store == StoreKind::rocksdb);
   CHECK(options.data == "/srv/k#v");
   CHECK(options.data_bytes_max == 1'000'000'000U);
@@ -223,7 +223,7 @@ TEST_CASE("settings are read as people write and save them", "[http][options]") 
   CHECK(options.log_levels.lowest() == raft::LogLevel::warning);
   CHECK(options.idle_timeout == std::chrono::seconds(75));
   CHECK(options.default_ttl == std::chrono::hours(24));
-  CHECK((options.send_to_all && options.insecure));
+  CHECK((options.send_to_all && options.keep_slow_leader));
 
   const std::string printed = ended({"--node=1", "--config=" + file, "--print-config"}).text;
   std::ofstream(file) << printed;
