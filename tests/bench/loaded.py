@@ -27,13 +27,20 @@ def figures_of(line):
 
 
 class LoadedCluster(Cluster):
+    token = None
+
     @classmethod
     @contextlib.contextmanager
-    def running(cls, binary, flags=(), *, size=3, parent=None, tls=False, **options):
+    def running(cls, binary, flags=(), *, size=3, parent=None, tls=False, token=None, **options):
         """A cluster of voters in a temporary folder below `parent`."""
         with scratch(parent) as folder:
             flags = [*flags, *(tls_flags(folder) if tls else ())]
+            if token:
+                (folder / "tokens").touch(0o600)
+                (folder / "tokens").write_text(f"admin {token}\n")
+                flags += ["--token-file=tokens", "--join-token-file=tokens"]
             with cls(binary, folder, flags, size=0, **options) as cluster:
+                cluster.token = token
                 for _ in range(size):
                     cluster.grow()
                 wait_voters(cluster.nodes)
@@ -41,6 +48,7 @@ class LoadedCluster(Cluster):
 
     def grow(self):
         node = self.add()
+        node.token = self.token
         begin = f"--join={self.nodes[0].http}" if node.number > 1 else "--bootstrap"
         wait_ready([node.start(begin)])
 

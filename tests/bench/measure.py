@@ -90,9 +90,11 @@ class MeasuredCluster(LoadedCluster):
         script = Path(self.folder, "load.lua")
         script.write_text(SCRIPT.format(method=method, keys=keys, depth=depth, body=body,
                                         batch=batch, prefix=key_prefix))
+        token = ["-H", f"Authorization: Bearer {self.token}"] if self.token else []
         before = {node: self.used(node) for node in self.nodes}
         report = subprocess.check_output(["wrk", "-t1", f"-c{connections}", f"-d{seconds}s", "-s",
-                                          str(script), f"{scheme}://{target.http}"], text=True)
+                                          str(script), *token, f"{scheme}://{target.http}"],
+                                         text=True)
         after = {node: self.used(node) for node in self.nodes}
         count = number_in(report, r"(\d+) requests in")
         if not count or "Non-2xx" in report or self.leader() is not leader:

@@ -10,6 +10,7 @@ second variant is better. Processor time is that of all nodes.
 """
 import argparse
 import contextlib
+import secrets
 import statistics
 from typing import NamedTuple
 
@@ -50,6 +51,8 @@ def main() -> None:
     parser.add_argument("--loads", default=",".join(LOADS))
     parser.add_argument("--follower", action="store_true", help="load a follower")
     parser.add_argument("--tls", action="store_true", help="for clients and between the nodes")
+    parser.add_argument("--secure-second", action="store_true",
+                        help="give the second variant TLS and a token")
     parser.add_argument("--key-prefix", default="k", help="a key is this text and a number")
     parser.add_argument("--value-bytes", type=int, default=128)
     options = parser.parse_args()
@@ -59,7 +62,9 @@ def main() -> None:
     with contextlib.ExitStack() as stack:
         runs: dict[MeasuredCluster, list[Result]] = {}
         for binary, *flags in map(str.split, options.variants):
-            cluster = stack.enter_context(MeasuredCluster.running(binary, flags, tls=options.tls))
+            token = secrets.token_hex(32) if options.secure_second and runs else None
+            cluster = stack.enter_context(MeasuredCluster.running(
+                binary, flags, tls=options.tls or bool(token), token=token))
             cluster.measure("PUT", 1, depth=64, **shape)  # Writes the keys that the reads ask for.
             runs[cluster] = []
         print(f"{'requests/s':16}{'first':>10}{'second':>10}{'ratio':>7}{'processor time':>31}")
