@@ -23,6 +23,8 @@ raft_register(clients.burst
   COMMAND ${python} -B ${CMAKE_CURRENT_SOURCE_DIR}/burst.py $<TARGET_FILE:kvserver>)
 raft_register(clients.npm
   COMMAND ${python} -B ${CMAKE_CURRENT_SOURCE_DIR}/npm.py $<TARGET_FILE:kvserver>)
+raft_register(clients.foreign_pages
+  COMMAND ${python} -B ${CMAKE_CURRENT_SOURCE_DIR}/foreign_pages.py $<TARGET_FILE:kvserver>)
 raft_register(clients.dashboard
   COMMAND ${python} -B ${CMAKE_CURRENT_SOURCE_DIR}/dashboard.py $<TARGET_FILE:kvserver>)
 

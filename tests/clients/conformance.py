@@ -241,6 +241,18 @@ def bad_settings_are_refused(client: Client) -> None:
     fails(client.open(token=None) or client("get", b"key"), 0, None, "no", named)
 
 
+def a_secret_in_place_of_its_path_is_not_printed(client: Client) -> None:
+    key = (client.cluster.folder / "node.key").read_text()
+    for variables, settings in [({"KV_TOKEN_FILE": ADMIN}, {"token": None}),
+                                ({"KV_TOKEN_FILE": f"/{ADMIN}/b="}, {"token": None}),
+                                ({}, {"cert": client.ca, "key": key}), ({}, {"cert": key})]:
+        client.start(**variables)
+        answer = client.open(patience=0, **settings) or client("get", b"key")
+        fails(answer, 0, None, "no")
+        for secret in (ADMIN, key.splitlines()[1][:30]):
+            expect(secret.encode() not in answer.message, f"{answer.message!r} has the secret")
+
+
 def tls_is_verified(client: Client) -> None:
     by_name = client.urls[0].replace(HOST, "localhost")
     for settings in ({"ca": f"{client.cluster.folder}/other/node.pem"}, {"urls": by_name}):
@@ -460,6 +472,7 @@ CASES: list[Case] = [
     settings_come_from_the_environment, the_variables_for_proxies_are_ignored,
     a_list_of_nodes_may_end_in_a_carriage_return, a_token_file_may_be_rewritten,
     a_wrong_path_is_no_miss, interim_replies_are_skipped, a_reply_that_is_cut_is_no_value,
+    a_secret_in_place_of_its_path_is_not_printed,
     bad_settings_are_refused, tls_is_verified, an_intermediate_ca_is_trusted,
     a_proxy_may_have_a_path_and_demand_a_certificate, a_token_may_have_one_prefix,
     a_lost_answer_is_counted_once, errors_say_whether_a_write_was_applied,

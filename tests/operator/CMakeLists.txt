@@ -3,9 +3,15 @@ if(NOT TARGET kvserver)
 endif()
 find_program(python python3 REQUIRED)
 foreach(subject settings certificates commands request_log starts next_start figures kubernetes
-    slow_names)
+    slow_names strangers leaks)
   raft_register(operator.${subject}
     COMMAND ${python} -B ${CMAKE_CURRENT_SOURCE_DIR}/${subject}.py $<TARGET_FILE:kvserver>)
+endforeach()
+foreach(tree ${LIBRAFT_TEST_SERVERS})
+  cmake_path(GET tree FILENAME name)
+  raft_register(${name}.operator.token_reload OTHER_TREES
+    COMMAND ${python} -B ${CMAKE_CURRENT_SOURCE_DIR}/strangers.py ${tree}/kvserver/kvserver
+            test_tokens_may_be_reloaded_during_an_upload)
 endforeach()
 add_dependencies(raft_tests kvctl)
 raft_register(operator.chores

@@ -1,0 +1,111 @@
+"""Catches a key or token that reaches a log or the network in clear text, and a leaked key that
+the manual's steps do not shut out."""
+import select
+import signal
+import socket
+
+from cases import ADMIN, expect_in, output_of, run, wait_logged, write
+from rig.checks import PATIENCE, expect, wait_for
+from rig.cluster import Cluster
+from rig.node import wait_ready
+from rig.ports import HOST
+from rig.tls import trusting
+
+WARNING = "this node uses plain HTTP"
+
+
+def test_a_node_without_tls_does_not_join_https_with_a_token(node):
+    write(node, "token", ADMIN)
+    with socket.create_server((HOST, 0)) as member:
+        address = f"{HOST}:{member.getsockname()[1]}"
+        node.flags += [f"--join=https://{address}", "--join-token-file=token", "--join-timeout=1s"]
+        members = f"--members=1={node.raft},2={address}"
+        for words in (["--check-config"], [], [members], ["replace"]):
+            expect_in(output_of(node, *words, *node.all_flags(), code=2), "clear text")
+        expect(not select.select([member], [], [], 0)[0], "the node has connected")
+
+
+def test_a_member_starts_with_https_in_join_and_keeps_its_token(one):
+    write(one, "token", ADMIN)
+    with Cluster(one.binary, one.folder, size=2) as cluster:
+        first, second = cluster.nodes
+        wait_ready([first.start("--bootstrap")])
+        wait_ready([second.start(f"--join=https://{first.http}")])
+        warned = second.logged()
+        second.stop()
+        with socket.create_server((HOST, 0)) as member:
+            member.settimeout(PATIENCE)
+            second.flags += [f"--join=https://{HOST}:{member.getsockname()[1]}",
+                             "--join-token-file=token"]
+            output_of(second, "--check-config", *second.all_flags())
+            wait_ready([second.start()])
+            with member.accept()[0] as link:
+                expect(ADMIN.encode() not in link.recv(65536), "the token is sent in clear text")
+        expect_in(warned, WARNING)
+
+
+def test_a_secret_in_place_of_its_path_is_not_printed(node):
+    output_of(node, "certificates", HOST)
+    key = (node.folder / "node-1.key").read_text()
+    files = {f"KVSERVER_{port}_{kind}": f"node-1.{ending}" for port in ("TLS", "HTTP")
+             for kind, ending in (("CERT", "pem"), ("KEY", "key"))} | {"KVSERVER_TLS_CA": "ca.pem"}
+
+    def is_silent(*words, code=2, **variables):
+        output = output_of(node, *words, code=code, **files | variables)
+        expect(ADMIN not in output and key.splitlines()[1][:30] not in output, output)
+
+    check = ["--check-config", *node.all_flags()]
+    for flag, secret in [("tls-key", key), ("http-key", key), ("tls-cert", key),
+                         ("token-file", f"admin {ADMIN}"), ("token-file", f"~{ADMIN}"),
+                         ("join-token-file", ADMIN), ("join-token-file", f"/{ADMIN}/b=")]:
+        variable = {"KVSERVER_" + flag.upper().replace("-", "_"): secret}
+        is_silent(*node.all_flags(), "--bootstrap", **variable)
+        is_silent(*check, f"--{flag}", secret)
+        is_silent(*check, f"--{flag}=absent", **variable)
+        is_silent("--print-config", code=0, **variable)
+    write(node, "config", f"token-file = {ADMIN}#1\n")
+    is_silent(*check, "--config=config")
+    is_silent(*check, "--token-file=admin", ADMIN)
+    is_silent("bench", node.http, f"--token-file={ADMIN}")
+    for path in ("mistyped", f"{node.folder}/no/such/file", "./a-long-and-mistyped-name"):
+        for flag in ("token-file", "tls-key"):
+            expect_in(output_of(node, *check, f"--{flag}={path}", code=2, **files), path)
+
+
+def test_a_new_ca_shuts_out_a_node_that_is_left_behind(one):
+    """Takes the steps of "Rotating certificates" in docs/server/security.md."""
+    def install(node, **sources):
+        for flag, names in sources.items():
+            texts = [(one.folder / name.format(node.number)).read_text() for name in names.split()]
+            write(node, f"{flag}-{node.number}", "".join(texts))
+        trusting.cache_clear()
+
+    def put(node, key):
+        return node.ask("PUT", f"/v1/kv/{key}?timeout=2s", "1").status in (200, 201)
+
+    for authority in ("old", "new"):
+        output_of(one, "certificates", f"--dir={authority}", HOST, HOST, HOST)
+    with Cluster(one.binary, one.folder) as cluster:
+        *kept, left = cluster.nodes
+        for node in cluster.nodes:
+            install(node, ca="old/ca.pem", cert="old/node-{}.pem", key="old/node-{}.key")
+            node.flags += [f"--tls-{flag}={one.folder}/{flag}-{node.number}"
+                           for flag in ("ca", "cert", "key")]
+        cluster.found()
+        for step, files in enumerate([{"ca": "old/ca.pem new/ca.pem"},
+                                      {"cert": "new/node-{}.pem", "key": "new/node-{}.key"},
+                                      {"ca": "new/ca.pem"}], 1):
+            for node in kept:
+                install(node, **files)
+                node.process.send_signal(signal.SIGHUP)
+                wait_logged(node, "SIGHUP: files of TLS and tokens reloaded", step)
+        for node in kept:
+            node.stop()
+            wait_ready([node.start()])
+        wait_for(kept, lambda: put(kept[0], "later"), "the others serve", PATIENCE)
+        expect(not put(left, "intruder"), "the old key still writes")
+        expect(left.ask("GET", "/v1/kv/later?consistency=stale").status != 200, "it still reads")
+        expect(kept[0].ask("GET", "/v1/kv/intruder?timeout=1m").status == 404, "its write arrived")
+
+
+run(globals())
