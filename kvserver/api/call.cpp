@@ -154,7 +154,7 @@ const Route& Call::find_route() {
   rest = target.path.substr(fixed_part(route).size());
   group = route.group;
   style = style_of(group);
-  // Probes and links add queries of their own, and no parameter changes what a public route says.
+  // Probes and links add queries of their own, so the query of a public route is not checked.
   if (route.right == Right::none) return route;
   auto parsed = Query::parse(target.query);
   if (!parsed) throw bad_request(parsed.error().detail);

@@ -6,6 +6,7 @@
 #include <boost/json/object.hpp>
 #include <boost/json/serialize.hpp>
 #include <chrono>
+#include <optional>
 #include <vector>
 
 #include <libraft/detail/phrases.hpp>
@@ -189,9 +190,26 @@ std::string healing_step(const raft::Error& damage) {
   return step;
 }
 
-std::string storage_failure(const raft::Status& status) {
+// Whether the voters that are known to be short of space leave no majority, in either half of a
+// joint membership. A silent voter counts as having space, since it may only be restarting.
+bool is_cluster_full(const Facts& facts) {
+  const auto has_space = [&](raft::NodeId id) {
+    const std::optional<raft::MemberHealth> health = facts.status.health_of(id);
+    return !health || !health->is_short || !is_heard(facts, id);
+  };
+  const auto lacks_majority = [&](const std::vector<raft::NodeId>& voters) {
+    return !voters.empty() && std::ranges::count_if(voters, has_space) <= std::ssize(voters) / 2;
+  };
+  const raft::Membership& membership = *facts.status.membership.membership;
+  return lacks_majority(membership.voters()) || lacks_majority(membership.outgoing);
+}
+
+std::string storage_failure(const Facts& facts, bool allows_full) {
+  const raft::Status& status = facts.status;
   const std::string state(storage_state(status));
   if (state == "healing") return state + ": " + healing_step(*status.damage);
+  // No other node could take the writes, and clients must still be able to read and delete.
+  if (allows_full && !status.failure && is_cluster_full(facts)) return "";
   return state == "ok" ? "" : state;
 }
 
@@ -203,7 +221,7 @@ json::object disk_object(const Facts& facts) {
 }
 
 // Whether requests have a good chance here.
-std::vector<Check> ready_checks(const Facts& facts) {
+std::vector<Check> ready_checks(const Facts& facts, bool allows_full = false) {
   const raft::Status& status = facts.status;
   const raft::Membership& membership = *status.membership.membership;
   const raft::Member* own = membership.find(status.id);
@@ -218,7 +236,7 @@ std::vector<Check> ready_checks(const Facts& facts) {
                                          : ""},
           {"applied", facts.is_current ? "" : "behind the leader"},
           // A full disk is temporary, but until there is space writes are better sent elsewhere.
-          {"storage", storage_failure(status)},
+          {"storage", storage_failure(facts, allows_full)},
           {"serving", facts.draining ? "shutting down" : ""}};
 }
 
@@ -375,7 +393,9 @@ Response comparison_document(const raft::StateComparison& comparison) {
 
 Response live_document(const Facts&) { return health_page({{"process", ""}}); }
 
-Response ready_document(const Facts& facts) { return health_page(ready_checks(facts)); }
+Response ready_document(const Facts& facts, bool allows_full) {
+  return health_page(ready_checks(facts, allows_full));
+}
 
 Response health_document(const Facts& facts) {
   std::vector<Check> checks = ready_checks(facts);

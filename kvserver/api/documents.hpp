@@ -26,8 +26,9 @@ Response comparison_document(const raft::StateComparison& comparison);
 /// `/livez`: the process answers. Never depends on a quorum, so that nobody restarts a node because
 /// of its peers.
 Response live_document(const Facts& facts);
-/// `/readyz`: requests sent here have a good chance.
-Response ready_document(const Facts& facts);
+/// `/readyz`: requests sent here have a good chance. With `allows_full`, a node that is short of
+/// space passes while no majority of the voters has space.
+Response ready_document(const Facts& facts, bool allows_full = false);
 /// `/healthz`: both.
 Response health_document(const Facts& facts);
 

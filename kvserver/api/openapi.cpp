@@ -100,6 +100,13 @@ json::object schema_of(std::string_view type) {
 }
 
 json::object content_of_body(std::string_view type) {
+  if (type.find('/') != std::string_view::npos) {
+    json::object content;
+    for (const std::string& media : words(type)) {
+      content[media] = object_with_one("schema", schema_of("text"));
+    }
+    return content;
+  }
   const char* media = "application/json";
   if (type == "bytes") media = "application/octet-stream";
   if (type == "text") media = "text/plain";
@@ -142,6 +149,9 @@ json::array parameters_of(const Route& route) {
         {"If-None-Match", "a read: `304` for these ETags; a write: `*`, only if the key is absent"},
         "header"));
   }
+  if (route.path == "/v1/cluster/members" && route.methods == "PUT") {
+    list.push_back(parameter({"If-Match", "only if `/v1/cluster` has this ETag"}, "header"));
+  }
   if (route.right == Right::write && route.path != "/v1/kv") {
     list.push_back(parameter({"Idempotency-Key", "executes the write exactly once"}, "header"));
   }
@@ -158,6 +168,7 @@ json::object responses_of(const Route& route, bool is_head) {
     headers["ETag"] = object_with_one("schema", schema_of("string"));
     headers["X-KV-TTL"] = object_with_one("schema", schema_of("integer"));
   }
+  if (route.path == "/v1/cluster") headers["ETag"] = object_with_one("schema", schema_of("string"));
   json::object responses;
   for (const std::string& status : words(route.statuses)) {
     json::object response = object_with_one("headers", headers);
@@ -167,7 +178,8 @@ json::object responses_of(const Route& route, bool is_head) {
     }
     responses[status] = std::move(response);
   }
-  const bool is_for_people = route.group == RouteClass::plain || route.right == Right::none;
+  const bool is_for_people = route.group == RouteClass::plain ||
+                             route.group == RouteClass::metrics || route.right == Right::none;
   json::object error =
       object_with_one("content", content_of_body(is_for_people ? "text" : "Problem"));
   error["description"] = "an error";
@@ -190,8 +202,9 @@ json::object operation_of(const Route& route, const std::string& method) {
   }
   operation["responses"] = responses_of(route, method == "head");
   // In OpenAPI, `{}` makes authentication optional. A server without --token-file needs no token.
+  // Some generated clients apply each scheme in turn to a bare token, so bearer must come last.
   if (route.right != Right::none) {
-    operation["security"] = json::parse(R"([{"bearer": []}, {"basic": []}, {}])");
+    operation["security"] = json::parse(R"([{"basic": []}, {"bearer": []}, {}])");
   }
   return operation;
 }

@@ -1,6 +1,7 @@
 #include "kvserver/api/routes.hpp"
 
 #include <algorithm>
+#include <utility>
 
 #include "kvserver/api/documents.hpp"
 #include "kvserver/api/handlers.hpp"
@@ -30,10 +31,17 @@ Answer show(Service& service, Call&) {
   co_return document(service.cache().facts());
 }
 
-template <Response (*document)(const Facts&)>
-Answer show_readiness(Service& service, Call&) {
+Answer show_readiness(Service& service, Call& call) {
+  // The query of a public route has not been parsed, and a malformed one is ignored.
+  if (auto query = Query::parse(call.target.query)) call.query = *std::move(query);
+  const bool allows_full = call.flag("allow_full");
   const Facts facts = co_await service.cache().confirmed_facts();
-  co_return document(facts);
+  co_return ready_document(facts, allows_full);
+}
+
+Answer show_health(Service& service, Call&) {
+  const Facts facts = co_await service.cache().confirmed_facts();
+  co_return health_document(facts);
 }
 
 Answer show_status(Service& service, Call&) {
@@ -55,6 +63,8 @@ Answer show_methods(Service&, Call& call) {
 
 constexpr Parameter all_parameters[] = {
     {"after", "the `next` of the page before"},
+    {"allow_full", "`true`: a full disk passes while no majority of the voters has space",
+     "boolean"},
     {"by", "what `op=incr` adds: a whole number, also below 0; 1 if absent", "integer"},
     {"cas", "only if the key's last change is the entry at this index; 0: only if it is absent",
      "integer"},
@@ -124,7 +134,8 @@ std::span<const Route> routes() {
        "up to 128 operations, all or none, as of one moment", Unbounded{batch}, "Results", "200",
        "Batch"},
       {"GET", "/v1/watch", watch, read, "prefix from keys format timeout ",
-       "every change under the prefix, as it happens", Unbounded{watch_changes}},
+       "every change under the prefix, as it happens", Unbounded{watch_changes},
+       "text/event-stream application/x-ndjson"},
       {"GET, HEAD", "/v1/status", status, read, "",
        "this node: role, term, leader, indexes, peers, data and disk", Bounded{show_status},
        "Status"},
@@ -164,15 +175,16 @@ std::span<const Route> routes() {
        "bytes"},
       {"GET, HEAD", "/livez", health, none, "", "whether the process answers",
        Bounded{show<live_document>}},
-      {"GET, HEAD", "/readyz", health, none, "",
+      {"GET, HEAD", "/readyz", health, none, "allow_full ",
        "whether requests have a good chance here: lines `[+]name ok` or `[-]name reason`; `503`",
-       Bounded{show_readiness<ready_document>}},
-      {"GET, HEAD", "/healthz", health, none, "", "both", Bounded{show_readiness<health_document>}},
+       Bounded{show_readiness}},
+      {"GET, HEAD", "/healthz", health, none, "", "both", Bounded{show_health}},
       {"GET, HEAD", "/metrics", metrics, read, "", "Prometheus text", Bounded{show_metrics}},
       {"GET, HEAD", "/openapi.json", other, none, "", "this table for programs",
        Bounded{show_openapi}, "Object"},
       {"GET, HEAD", "/version", other, none, "", "the version", Bounded{show_version}},
-      {"GET, HEAD", "/ui", other, none, "", "the dashboard, for browsers", Bounded{show_dashboard}},
+      {"GET, HEAD", "/ui", other, none, "", "the dashboard, for browsers", Bounded{show_dashboard},
+       "text/html"},
       {"GET, HEAD", "/", other, none, "", "help for curl; browsers are sent to `/ui`",
        Bounded{show_help}},
   };

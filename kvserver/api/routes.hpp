@@ -46,7 +46,8 @@ struct Route {
   std::string_view parameters;  ///< Names, a space behind each; one with "*" may occur repeatedly.
   std::string_view summary;
   std::variant<Bounded, Unbounded> cost;  ///< With the handler.
-  // For /openapi.json. A body is "bytes", "text", or the name of a schema there; empty: none.
+  // For /openapi.json. A body is "bytes", "text", a list of media types of text, or the name of a
+  // schema there; empty: none.
   std::string_view gives = "text";
   std::string_view statuses = "200";  ///< Of success, separated by blanks.
   std::string_view takes{};

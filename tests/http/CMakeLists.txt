@@ -17,6 +17,7 @@ raft_test(http_test QUICK
     pipeline_test.cpp
     problem_test.cpp
     raw_client.cpp
+    readiness_test.cpp
     repetition_test.cpp
     request_reader_test.cpp
     rewrite_test.cpp

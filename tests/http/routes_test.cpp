@@ -584,7 +584,7 @@ TEST_CASE("the OpenAPI document has bodies, schemas and security", "[http][route
   const auto& put = document.at("paths").at("/v1/kv/{key}").at("put");
   CHECK(put.at("requestBody").at("content").as_object().contains("application/octet-stream"));
   CHECK(put.at("responses").as_object().contains("201"));
-  CHECK(put.at("security").at(0).as_object().contains("bearer"));
+  CHECK(put.at("security").at(1).as_object().contains("bearer"));
   const std::string reference = "#/components/schemas/";
   for (auto at = text.find(reference); at != text.npos; at = text.find(reference, at)) {
     at += reference.size();
