@@ -51,7 +51,8 @@ spec:
   # The pod's ordinal is its node id, and node ids start at 1.
   ordinals: {start: 1}
   # The default, OrderedReady, starts the second pod only when the first is ready. But the first pod
-  # needs a majority to become ready, so a stopped cluster could not start again.
+  # needs a majority to become ready, so a stopped cluster could not start again. With Parallel,
+  # however, a rolling update may stop a pod while another is down, so check `kvctl status` first.
   podManagementPolicy: Parallel
   selector:
     matchLabels: {app: kvserver}
@@ -105,9 +106,9 @@ spec:
           args:
             - --node=$(NODE)
             # The pods in this list create the cluster. Later pods join through the clients'
-            # Service.
+            # Service or, while no pod is ready, through the first pods' names.
             - --members=1=kvserver-1.kvserver-peers.$(NAMESPACE).svc:7000,2=kvserver-2.kvserver-peers.$(NAMESPACE).svc:7000,3=kvserver-3.kvserver-peers.$(NAMESPACE).svc:7000
-            - --join=kvserver.$(NAMESPACE).svc:6000
+            - --join=kvserver.$(NAMESPACE).svc:6000,kvserver-1.kvserver-peers.$(NAMESPACE).svc:6000,kvserver-2.kvserver-peers.$(NAMESPACE).svc:6000,kvserver-3.kvserver-peers.$(NAMESPACE).svc:6000
             # These listen on IPv4 only. If pods have IPv6 addresses, write [::] for 0.0.0.0.
             - --http=0.0.0.0:6000
             - --raft=0.0.0.0:7000
@@ -127,7 +128,7 @@ spec:
             - {name: raft, containerPort: 7000}
           # A pod waits before it stops, for as long as DNS caches an answer. By then the pod that
           # was restarted before it can be found at its new address. So a majority stays reachable,
-          # and a rolling update pauses writes for at most 2 s.
+          # and a rolling update of a healthy cluster pauses writes for at most 2 s.
           lifecycle:
             preStop:
               sleep: {seconds: 30}
@@ -142,8 +143,9 @@ spec:
           livenessProbe:
             httpGet: {path: /livez, port: https, scheme: HTTPS}
             timeoutSeconds: 5
+          # With allow_full, clients can still read and delete when all disks are full.
           readinessProbe:
-            httpGet: {path: /readyz, port: https, scheme: HTTPS}
+            httpGet: {path: "/readyz?allow_full=true", port: https, scheme: HTTPS}
             periodSeconds: 2
             timeoutSeconds: 2
           resources:

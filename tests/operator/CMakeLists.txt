@@ -3,7 +3,7 @@ if(NOT TARGET kvserver)
 endif()
 find_program(python python3 REQUIRED)
 foreach(subject settings certificates commands request_log starts next_start figures kubernetes
-    slow_names strangers leaks)
+    slow_names strangers leaks container openapi)
   raft_register(operator.${subject}
     COMMAND ${python} -B ${CMAKE_CURRENT_SOURCE_DIR}/${subject}.py $<TARGET_FILE:kvserver>)
 endforeach()
@@ -14,6 +14,7 @@ foreach(tree ${LIBRAFT_TEST_SERVERS})
             test_tokens_may_be_reloaded_during_an_upload)
 endforeach()
 add_dependencies(raft_tests kvctl)
+raft_register(operator.prometheus COMMAND ${python} -B ${CMAKE_CURRENT_SOURCE_DIR}/prometheus.py)
 raft_register(operator.chores
   COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/chores.sh $<TARGET_FILE:kvserver> $<TARGET_FILE:kvctl>
   PROPERTIES TIMEOUT 900)

@@ -1,18 +1,21 @@
 """The Kubernetes manifest and the manual's rules for it, with names that a name server resolves."""
 import contextlib
 import itertools
+import json
 import re
+import shlex
 import shutil
 import subprocess
 import sys
 import threading
 import time
 
+from cases import output_of
 from pods import (DOMAIN, GRACE_SECONDS, MANUAL, PRE_STOP_SECONDS, SERVICE_PORTS, Pod, StatefulSet,
                   enter_namespaces)
 from rig.checks import BROKEN_CONNECTION, PATIENCE, expect, wait_for
 from rig.network import in_background
-from rig.node import bearer
+from rig.node import bearer, wait_voters
 from rig.process import environment, last_lines, scratch
 
 CACHE_SECONDS = 30
@@ -31,12 +34,17 @@ def clients_reach_the_service(cluster: StatefulSet) -> None:
                    env=environment(NODE_EXTRA_CA_CERTS=authority))
 
 
+def remove_member(cluster: StatefulSet, pod: Pod) -> None:
+    first, member = cluster.pods[1], f"/v1/cluster/members/{pod.number}"
+    wait_for([first], lambda: first.ask("DELETE", member).status in (204, 404),
+             f"{pod} is removed", PATIENCE)
+
+
 def a_pod_is_scaled_away_and_back(cluster: StatefulSet) -> None:
-    first, fourth = cluster.pods[1], cluster.pods[4]
+    fourth = cluster.pods[4]
 
     def scale_down() -> None:
-        wait_for([first], lambda: first.ask("DELETE", "/v1/cluster/members/4").status in (204, 404),
-                 "member 4 is removed", PATIENCE)
+        remove_member(cluster, fourth)
         cluster.delete(fourth)
 
     cluster.await_ready(cluster.create(fourth))
@@ -46,6 +54,75 @@ def a_pod_is_scaled_away_and_back(cluster: StatefulSet) -> None:
     shutil.rmtree(fourth.data)
     cluster.await_ready(cluster.create(fourth))
     scale_down()
+
+
+def a_pod_joins_while_the_service_has_no_endpoint(cluster: StatefulSet) -> None:
+    fourth = cluster.pods[4]
+    shutil.rmtree(fourth.data)
+    endpoints, cluster.ready = cluster.ready, []
+    cluster.await_ready(cluster.create(fourth))
+    cluster.ready = endpoints
+    remove_member(cluster, fourth)
+    cluster.delete(fourth)
+
+
+def a_lost_volume_is_replaced(cluster: StatefulSet) -> None:
+    """The kubelet restarts the container between any two of the manual's steps."""
+    pod = cluster.pods[3]
+    (row,) = re.findall(r"^\|[^|]*volume is lost[^|]*\|(.*)", MANUAL, re.M)
+    for step in ("the loss", *re.findall("members remove|delete", row)):
+        if step == "members remove":
+            remove_member(cluster, pod)
+        else:
+            cluster.delete(pod)
+            shutil.rmtree(pod.data)
+        cluster.create(pod)
+        wait_for([], lambda: pod.process.poll() == 78 or pod.ask("GET", "/readyz").status == 200,
+                 f"the pod is refused or ready after {step}", PATIENCE)
+    cluster.await_ready(pod)
+
+
+def kubectl(cluster: StatefulSet, words: list[str], copies: dict[str, Pod]) -> None:
+    """Does to the pods what Kubernetes would. `copies` has the original of each copied pod."""
+    match words:
+        case ["debug", name, copy, *_]:
+            copies[copy.removeprefix("--copy-to=")] = cluster.pods[int(name[-1])]
+        case ["scale", "statefulset", "kvserver", "--replicas=0"]:
+            cluster.scale(range(0))
+        case ["patch", "statefulset", "kvserver", "--patch", patch]:
+            spec = json.loads(patch)["spec"]
+            start = spec["ordinals"]["start"]
+            cluster.scale(range(start, start + spec["replicas"]))
+        case ["rollout", "status", "statefulset", "kvserver"]:
+            for pod in cluster.existing():
+                cluster.await_ready(pod)
+        case ["exec", name, "--", "kvserver", *flags]:
+            pod = copies[name]
+            output_of(pod, *(flag.replace("=/data/", f"={pod.name}/") for flag in flags))
+        case ["delete", name] if name.startswith("pod/"):
+            del copies[name.removeprefix("pod/")]
+        case ["delete", *claims]:
+            for claim in claims:
+                shutil.rmtree(cluster.pods[int(claim.removeprefix("pvc/data-kvserver-"))].data)
+        case _:
+            expect(words[0] == "wait", f"the test does not know kubectl {words}")
+
+
+def a_lost_majority_is_recovered(cluster: StatefulSet) -> None:
+    pods, survivor = cluster.existing(), cluster.pods[2]
+    wait_for(pods, lambda: survivor.ask("PUT", "/v1/kv/name", "ann").status < 300
+             and survivor.ask("GET", "/v1/kv/name").status == 200, "node 2 has the key", PATIENCE)
+    for pod in (cluster.pods[1], cluster.pods[3]):
+        cluster.delete(pod)
+        shutil.rmtree(pod.data)
+    cluster.scale(range(1, 4))
+    section = MANUAL.partition("### A lost majority on Kubernetes")[2].partition("\n#")[0]
+    copies: dict[str, Pod] = {}
+    for line in re.findall(r"^kubectl (.*)", section, re.M):
+        kubectl(cluster, shlex.split(line), copies)
+    wait_voters(pods, PATIENCE)
+    for pod in pods:
+        expect(pod.ask("GET", "/v1/kv/name?consistency=stale").body == b"ann", f"{pod} lacks a key")
 
 
 def keep_writing(pod: Pod, acknowledged: list[float], end: threading.Event) -> None:
@@ -61,6 +138,8 @@ def keep_writing(pod: Pod, acknowledged: list[float], end: threading.Event) -> N
 
 def a_rolling_update_hardly_pauses_writes(cluster: StatefulSet) -> None:
     expect(GRACE_SECONDS >= PRE_STOP_SECONDS + 20, "the grace period leaves no time to drain")
+    expect(re.search("`kvctl status`.*rolling update ignores the disruption budget", MANUAL),
+           "the manual lets a rolling update begin while a pod is down")
     cluster.names.cache_seconds = CACHE_SECONDS
     pods = [cluster.pods[number] for number in (3, 2, 1)]
     acknowledged: list[float] = []
@@ -89,6 +168,9 @@ def main() -> None:
                 cluster.await_ready(pod)
             clients_reach_the_service(cluster)
             a_pod_is_scaled_away_and_back(cluster)
+            a_pod_joins_while_the_service_has_no_endpoint(cluster)
+            a_lost_volume_is_replaced(cluster)
+            a_lost_majority_is_recovered(cluster)
             a_rolling_update_hardly_pauses_writes(cluster)
         except Exception:
             sys.stdout.writelines(last_lines(cluster.pods.values(), 30))

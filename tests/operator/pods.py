@@ -144,6 +144,16 @@ class StatefulSet:
         pod.stop()
         del self.names.addresses[pod.host_name]
 
+    def existing(self) -> list[Pod]:
+        return [pod for pod in self.pods.values() if pod.host_name in self.names.addresses]
+
+    def scale(self, ordinals: range) -> None:
+        for number, pod in self.pods.items():
+            if number in ordinals and pod not in self.existing():
+                self.create(pod)
+            elif number not in ordinals and pod in self.existing():
+                self.delete(pod)
+
     def serve(self, listener: socket.socket) -> None:
         while True:
             in_background(self.relay, listener.accept()[0])

@@ -114,6 +114,8 @@ if(NOT LIBRAFT_SANITIZE)
     $<TARGET_FILE:kvserver> $<TARGET_FILE:slow_sync_shim>)
   raft_register(system.disk-faults COMMAND ${python} -B ${CMAKE_CURRENT_SOURCE_DIR}/disk_faults.py
     $<TARGET_FILE:kvserver> $<TARGET_FILE:slow_sync_shim>)
+  raft_register(system.readiness COMMAND ${python} -B ${CMAKE_CURRENT_SOURCE_DIR}/readiness.py
+    $<TARGET_FILE:kvserver> $<TARGET_FILE:slow_sync_shim>)
   raft_register(system.replay COMMAND ${python} -B ${CMAKE_CURRENT_SOURCE_DIR}/replay.py
     $<TARGET_FILE:kvserver>)
   raft_register(system.troubled-members
