@@ -70,7 +70,7 @@ asio::awaitable<void> add(Service& service, Call& call, const raft::Member& memb
   const std::string& why = added.error().detail;
   if (added.code() == raft::Errc::id_taken) {
     throw Problem{ProblemCode::id_taken,
-                  (why.empty() ? "node " + id + " belongs to another instance" : why) +
+                  (why.empty() ? "node " + id + " belongs to another data directory" : why) +
                       "; to give the id " + id + " away: DELETE /v1/cluster/members/" + id};
   }
   if (added.code() == raft::Errc::timed_out) {

@@ -41,7 +41,7 @@ Problem problem_of(raft::Errc error, const Attempt& attempt) {
       return {ProblemCode::version_too_old, "the request needs a newer cluster version"};
     case Errc::id_taken:
       return {ProblemCode::id_taken,
-              "the node id belongs to another instance; remove that member first: "
+              "the node id belongs to another data directory; remove that member first: "
               "DELETE /v1/cluster/members/ID"};
     case Errc::invalid_argument:
       return bad_request("the cluster cannot do this");

@@ -108,7 +108,7 @@ class HttpClient::Connection {
       encrypted_->set_verify_callback(asio::ssl::host_name_verification(server_.host), error);
     }
     co_await encrypted_->async_handshake(asio::ssl::stream_base::client, into(error));
-    co_return error ? "no TLS: " + error.message() : "";
+    co_return error ? "the TLS handshake failed: " + error.message() : "";
   }
 
   template <class Stream>

@@ -24,7 +24,7 @@ constexpr std::array<Row, 30> rows{{
     {"method_not_allowed", 405, "Method not allowed", false, 0},
     {"request_timeout", 408, "The request took too long to arrive", true, 0},
     {"conflict", 409, "In conflict with the state of the cluster", true, 1000},
-    {"id_taken", 409, "The node id belongs to another instance", false, 0},
+    {"id_taken", 409, "The node id belongs to another data directory", false, 0},
     {"session_expired", 409, "The session has expired", false, 0},
     {"compacted", 410, "Changes from there on are no longer held", false, 0},
     {"precondition_failed", 412, "The condition does not hold", false, 0},

@@ -30,7 +30,10 @@ std::string leaderless_line(const raft::TransportStatus& transport) {
     if (!peer.last_error.empty()) line += " (" + peer.last_error + ")";
   }
   return "no leader: " + std::to_string(reached) + " of " + std::to_string(transport.peers.size()) +
-         " other nodes are connected" + line;
+         " other nodes are connected" + line +
+         (line.empty() ? ""
+                       : "; start or reconnect those nodes; only if a majority is lost for good, "
+                         "see kvserver help recover");
 }
 
 SpaceWatch::News SpaceWatch::look(bool is_full) {
@@ -94,7 +97,11 @@ void Caretaker::tell_silence(const raft::Status& status) {
     // A node that has lost its connection is not asked any more.
     if (!is_silent && !peer.newest) continue;
     const std::string node = "node " + raft::to_string(peer.id);
-    is_silent ? log_.warning(node + " does not answer") : log_.info(node + " answers again");
+    is_silent
+        ? log_.warning(
+              node +
+              " does not answer; check that it runs, and the network between it and this node")
+        : log_.info(node + " answers again");
   }
 }
 
@@ -112,7 +119,8 @@ void Caretaker::tell_space(const raft::Status& status) {
     case SpaceWatch::News::recovered:
       return log_.info("this node can write again");
     case SpaceWatch::News::short_of_space:
-      return log_.warning("this node cannot write, or soon will not: " + status.shortage->detail);
+      return log_.warning("this node cannot write, or soon will not: " + status.shortage->detail +
+                          "; free some space or raise the limit, and this node resumes by itself");
   }
 }
 
@@ -146,8 +154,9 @@ void Caretaker::tell_certificate() {
   if (end == 0 || now + 30 * day < end || now < certificate_told_ + day) return;
   certificate_told_ = now;
   const std::string when =
-      now < end ? "ends in " + std::to_string((end - now) / day) + " days" : "has expired";
-  log_.warning(http_.certificate.name + " " + when + "; put a new one in its place");
+      now < end ? "expires in " + std::to_string((end - now) / day) + " days" : "has expired";
+  log_.warning(http_.certificate.name + " " + when +
+               "; replace it as \"Rotating certificates\" in security.md describes");
 }
 
 }  // namespace kv

@@ -117,7 +117,7 @@ void order_node(std::uint64_t id, const std::vector<std::string>& hosts, bool ke
   // selected node's current certificate must therefore cover the first host.
   if (keeps_names && is_present && !hosts.empty() && !is_certified(present, hosts.front())) {
     throw po::error(file.string() + " is not for " + hosts.front() +
-                    "; say which node is meant with ID=HOSTS, or renew all without arguments");
+                    "; name the node with ID=HOSTS, or renew all without arguments");
   }
   NodeOrder& node = order.nodes[id];
   node.days = terms && !order.has_days ? terms->days : order.days;

@@ -181,8 +181,9 @@ Failure prepare_data_folder(const std::string& path) {
   const std::string advice = "give this node a folder of its own, such as --data=" + path + "/kv";
   const bool is_open = (facts.st_mode & S_IWOTH) != 0;
   if (is_open && has_modes(path)) {
-    return {exit_code::permission,
-            "every user may write to " + path + "; take that away with chmod o-w, or " + advice};
+    return {exit_code::permission, "every user may write to " + path +
+                                       "; take that away with chmod o-w " + path + ", or " +
+                                       advice};
   }
   if (Failure failure = check_owner(path)) return failure;
   if (content_of(path) == FolderContent::other_files) {

@@ -84,7 +84,7 @@ raft::Error refusal_in(const raft::Result<HttpAnswer>& answer) {
   if (!answer) return answer.error();
   return unreachable("answers with status " + std::to_string(answer->status) +
                      (wants_token(answer)
-                          ? "; give a token with the right admin by --join-token-file"
+                          ? "; give a token with the role admin in --join-token-file"
                           : reason_in(answer->body)));
 }
 
@@ -180,7 +180,7 @@ asio::awaitable<raft::Result<JoinTarget>> find_cluster(Contacts contacts, raft::
     if (target || Clock::now() + pause_between_rounds >= until) co_return target;
     const std::string& reasons = target.error().detail;
     if (reasons != told || Clock::now() >= tell_again) {
-      log.warning("cannot join yet, trying on: " + reasons);
+      log.warning("cannot join yet, retrying: " + reasons);
       told = reasons;
       tell_again = Clock::now() + told_every;
     }

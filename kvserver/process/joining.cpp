@@ -30,7 +30,7 @@ std::string ways_to_begin(const Options& options) {
   const std::string found = options.members.empty()
                                 ? "add --bootstrap or --members"
                                 : "list node " + raft::to_string(options.node) + " in --members";
-  return "To found a new cluster, " + found + "; to join one, add " + join_flag;
+  return "To create a new cluster, " + found + "; to join one, add " + join_flag;
 }
 
 bool shows_cluster(const raft::Result<JoinTarget>& answer) {
@@ -93,7 +93,7 @@ asio::awaitable<std::optional<raft::Founding>> Joining::decide() {
   if (options_.bootstrap && !replaced_folders(options_.data).empty()) {
     shutdown_.fail(exit_code::usage,
                    data_ +
-                       " is being replaced, so --bootstrap would found a second cluster; repeat "
+                       " is being replaced, so --bootstrap would create a second cluster; repeat "
                        "`kvserver replace`, or delete its folders replaced-*");
     co_return std::nullopt;
   }
@@ -136,7 +136,7 @@ asio::awaitable<std::optional<raft::Founding>> Joining::reconsider() {
     if (shows_cluster(target) && !node_.identity().cluster) has_met_cluster_ = true;
   }
   if (shutdown_.has_begun()) co_return std::nullopt;
-  log_.warning("a cluster exists already, so this node joins it instead of founding one");
+  log_.warning("a cluster exists already, so this node joins it instead of creating one");
   co_await node_.async_stop_group({}, raft::Duration{0}, asio::as_tuple(asio::deferred));
   is_founding_ = false;
   if (shutdown_.has_begun()) co_return std::nullopt;
@@ -294,7 +294,9 @@ asio::awaitable<std::optional<raft::Founding>> Joining::join() {
   auto target = co_await find_cluster(contacts_, options_.join_timeout, log_);
   if (shutdown_.has_begun()) co_return std::nullopt;
   if (!target) {
-    shutdown_.fail(exit_code::unreachable, "nobody to join answers: " + target.error().detail);
+    shutdown_.fail(exit_code::unreachable,
+                   "cannot join a cluster: " + target.error().detail +
+                       "; check that --join has the --http address of a running member");
     co_return std::nullopt;
   }
   raft::Founding founding;

@@ -85,7 +85,7 @@ Result<void> check_store(const std::string& folder, const raft::Inspection& foun
 
 // What the new cluster will not have, or have against expectation.
 std::string losses(const raft::Inspection& found, raft::NodeId keep) {
-  std::string text = "\nThis founds a new cluster of node " + raft::to_string(keep) +
+  std::string text = "\nThis creates a new cluster of node " + raft::to_string(keep) +
                      " alone. No member of the old one can come back into it.\n";
   for (const auto& [id, group] : found.groups) {
     text += "Writes after entry " + raft::to_string(group.last) +
@@ -199,7 +199,7 @@ std::optional<int> run_offline(const std::vector<std::string>& arguments) {
                 skipped.error().detail +
                     "; repeat this command before you start the node, or it gives out ETags again");
   }
-  std::cout << "founded cluster " << raft::to_string(*cluster) << " at index "
+  std::cout << "created cluster " << raft::to_string(*cluster) << " at index "
             << raft::to_string(*skipped)
             << "; start this node alone, then the others with empty directories\n";
   return exit_code::success;

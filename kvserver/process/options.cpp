@@ -45,7 +45,7 @@ std::string read_path(const std::string& text, Options& to) {
 }
 
 std::string check_switch(const std::string& text, Options&) {
-  return expect(input::boolean(text).has_value(), "true or false is meant");
+  return expect(input::boolean(text).has_value(), "expected true or false");
 }
 
 template <bool Options::*Member>
@@ -66,7 +66,7 @@ std::string read_advertised(const std::string& text, Options& to) {
   const auto address = raft::parse_address(text);
   if (address) to.*Member = to_string(*address);
   return expect(address && !is_wildcard(*address),
-                "HOST:PORT is meant, an address that others can dial");
+                "expected HOST:PORT, an address that others can dial");
 }
 
 template <raft::Duration Options::*Member, int least_ms, int most_ms>
@@ -75,11 +75,11 @@ std::string read_duration(const std::string& text, Options& to) {
   constexpr raft::Duration most = std::chrono::milliseconds(most_ms);
   // Where milliseconds are usual, a bare number is ambiguous.
   const bool lacks_unit = most <= std::chrono::minutes(1) && raft::parse_number(text);
-  if (lacks_unit) return "a duration with its unit is meant, for example " + text + "ms";
+  if (lacks_unit) return "expected a duration with its unit, for example " + text + "ms";
   to.*Member = input::duration(text).value_or(raft::Duration(0));
   return expect(to.*Member >= least && to.*Member <= most,
-                "a duration from " + raft::format_duration(least) + " to " +
-                    raft::format_duration(most) + " is meant, for example 500ms, 30s, 5m");
+                "expected a duration from " + raft::format_duration(least) + " to " +
+                    raft::format_duration(most) + ", for example 500ms, 30s, 5m");
 }
 
 template <auto Member, std::size_t least, std::size_t most>
@@ -87,8 +87,8 @@ std::string read_size(const std::string& text, Options& to) {
   const auto size = input::size(text);
   if (size) to.*Member = *size;
   return expect(size && *size >= least && *size <= most,
-                "a size from " + raft::format_size(least) + " to " + raft::format_size(most) +
-                    " is meant, for example 64MiB, 1.5GiB or 500MB");
+                "expected a size from " + raft::format_size(least) + " to " +
+                    raft::format_size(most) + ", for example 64MiB, 1.5GiB or 500MB");
 }
 
 template <std::string raft::TlsFiles::*Member>
@@ -113,26 +113,26 @@ std::string read_hold_version(const std::string& text, Options& to) {
   const std::uint64_t version = raft::parse_number(text).value_or(0);
   to.hold_version = static_cast<std::uint32_t>(version);
   return expect(version >= 1 && version <= machine_version,
-                "a cluster version from 1 to " + std::to_string(machine_version) + " is meant");
+                "expected a cluster version from 1 to " + std::to_string(machine_version));
 }
 
 std::string read_compare_every(const std::string& text, Options& to) {
   const auto interval = parse_ttl(text);
   if (interval) to.compare_every = *interval;
   return expect(interval && (interval->count() == 0 || *interval >= std::chrono::seconds(1)),
-                "a duration of 1s or more is meant, for example 6h; 0: only on request");
+                "expected a duration of 1s or more, for example 6h; 0: only on request");
 }
 
 std::string read_priority(const std::string& text, Options& to) {
   const auto priority = raft::parse_number(text);
   to.priority = static_cast<std::uint32_t>(priority.value_or(0));
-  return expect(priority && *priority <= 1000, "a number from 0 to 1000 is meant");
+  return expect(priority && *priority <= 1000, "expected a number from 0 to 1000");
 }
 
 std::string read_io_threads(const std::string& text, Options& to) {
   const auto threads = raft::parse_number(text);
   if (threads) to.io_threads = *threads;
-  return expect(threads && *threads <= 64, "a number from 0 to 64 is meant");
+  return expect(threads && *threads <= 64, "expected a number from 0 to 64");
 }
 
 std::string read_join(const std::string& text, Options& to) {
@@ -170,12 +170,12 @@ std::string read_members(const std::string& text, Options& to) {
   }
   std::ranges::sort(to.members, {}, [](const auto& member) { return member.id.value; });
   // A lone member could ask no other node whether its cluster exists already.
-  return expect(to.members.size() > 1, "two members at least are meant; one node uses --bootstrap");
+  return expect(to.members.size() > 1, "expected at least two members; one node uses --bootstrap");
 }
 
 std::string read_host_names(const std::string& text, Options& to) {
   for (const std::string_view name : input::list(text)) {
-    if (name.find_first_of(":/*= \"'") != name.npos) return "names are meant, without ports: A,B,C";
+    if (name.find_first_of(":/*= \"'") != name.npos) return "expected names without ports: A,B,C";
     to.host_names.emplace_back(name);
   }
   return {};
@@ -183,7 +183,7 @@ std::string read_host_names(const std::string& text, Options& to) {
 
 std::string read_store(const std::string& text, Options& to) {
   to.store = parse_store(input::word(text));
-  return expect(to.store.has_value(), "memory or rocksdb is meant");
+  return expect(to.store.has_value(), "expected memory or rocksdb");
 }
 
 std::string read_log_levels(const std::string& text, Options& to) {
@@ -196,14 +196,14 @@ std::string read_log_levels(const std::string& text, Options& to) {
   const auto levels = raft::parse_log_levels(clean, own);
   if (levels) to.log_levels = *levels;
   return expect(levels.has_value(),
-                "debug, info, warning or error is meant, for all or by component: server, http, "
+                "expected debug, info, warning or error, for all or by component: server, http, "
                 "store, raft, net, storage; for example raft=debug,http=warning,info");
 }
 
 std::string read_log_format(const std::string& text, Options& to) {
   const std::string word = input::word(text);
   to.log_format = word == "json" ? raft::LogFormat::json : raft::LogFormat::text;
-  return expect(word == "json" || word == "text", "text or json is meant");
+  return expect(word == "json" || word == "text", "expected text or json");
 }
 
 struct Flag {
@@ -368,7 +368,7 @@ void take_place_in_list(const Settings& settings, Options& options) {
   const std::string entry =
       "node " + raft::to_string(options.node) + " is listed at " + listed->address;
   if (listed->address == to_string(options.http) || listed->address == options.advertise_http) {
-    settings.reject("members", entry + ", its HTTP address; Raft addresses are meant");
+    settings.reject("members", entry + ", its HTTP address; expected its Raft address");
   }
   if (options.advertise_raft.empty()) {
     if (!settings.is_given("raft") && listed->address != to_string(options.raft)) {
@@ -409,11 +409,12 @@ void check(const Settings& settings, const Options& options) {
   }
   if (options.dev && !options.data.empty()) throw Usage{"--dev has temporary data: no --data"};
   if (options.bootstrap && (options.join_wait || !options.join.empty())) {
-    throw Usage{"--bootstrap founds a cluster, --join joins one: choose"};
+    throw Usage{"--bootstrap creates a cluster, and --join joins one; choose one of them"};
   }
   if (options.bootstrap && !options.members.empty()) {
     throw Usage{std::string(options.dev ? "--dev" : "--bootstrap") +
-                " founds a cluster of this node alone, --members one of several: choose"};
+                " creates a cluster of this node alone, and --members one of several nodes; choose "
+                "one of them"};
   }
   if (!options.restore.empty() && !options.bootstrap && options.members.empty()) {
     throw Usage{"--restore is for a new cluster: add --bootstrap or --members"};
@@ -425,7 +426,7 @@ void check(const Settings& settings, const Options& options) {
   check_tls(options);
   if (options.heartbeat * 3 > options.election_timeout) {
     settings.reject("heartbeat",
-                    "at most a third of --election-timeout is meant, or a lost "
+                    "expected at most a third of --election-timeout, or a lost "
                     "packet or two cause an election");
   }
   check_raft_address(settings, options);
@@ -476,7 +477,7 @@ void warn_of_secrets(const Settings& settings, std::vector<std::string>& warning
     const perms mode = std::filesystem::status(file, error).permissions();
     if (name.ends_with("token-file") && !error && (mode & perms::others_read) != perms::none) {
       warnings.push_back("every user may read the tokens in " + file +
-                         "; take that away with chmod o-r");
+                         "; take that away with chmod o-r " + file);
     }
   }
 }
@@ -504,7 +505,7 @@ void warn_of_slips(const Settings& settings, const Options& options,
   }
   if (!options.restore.empty() && !options.is_founder()) {
     warnings.push_back("--restore is ignored on this node; give it to node " +
-                       raft::to_string(options.members.front().id) + ", which founds the cluster");
+                       raft::to_string(options.members.front().id) + ", which creates the cluster");
   }
   if (!options.members.empty() && options.listed() == nullptr && options.join.empty() &&
       !options.join_wait) {

@@ -69,7 +69,7 @@ class Removal {
   static Failure failure_of(const raft::Result<HttpAnswer>& answer) {
     if (!answer) return {exit_code::unreachable, answer.error().detail};
     if (answer->status == 401 || answer->status == 403) {
-      return {exit_code::usage, "give a token with the right admin by --join-token-file"};
+      return {exit_code::usage, "give a token with the role admin in --join-token-file"};
     }
     return {exit_code::unreachable, "it answers with status " + std::to_string(answer->status)};
   }

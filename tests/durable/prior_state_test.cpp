@@ -128,7 +128,7 @@ TEST_CASE("a store with data is refused, and can still be founded on", "[prior]"
   for (const Founding& founding :
        {Founding{.join = {other.address}, .from_store = true}, Founding{.wait_to_be_added = true},
         together({&other, &site}, true)}) {
-    CHECK_THROWS_WITH(site.start(founding), Contains("only the node that founds the cluster"));
+    CHECK_THROWS_WITH(site.start(founding), Contains("only the node that creates the cluster"));
   }
   site.store->fails_capture = true;
   CHECK_THROWS_WITH(site.start({.bootstrap = true, .from_store = true}), Contains("no space"));

@@ -292,7 +292,8 @@ TEST_CASE("the line about a missing leader names who cannot be reached", "[http]
                      {{3}, "127.0.0.1:7003", false, "Connection refused"}};
   CHECK(leaderless_line(transport) ==
         "no leader: 1 of 2 other nodes are connected; cannot reach node 3 at 127.0.0.1:7003 "
-        "(Connection refused)");
+        "(Connection refused); start or reconnect those nodes; only if a majority is lost for "
+        "good, see kvserver help recover");
 }
 
 // A line per second would drown all others, and around the limit there would be one per look.

@@ -318,7 +318,7 @@ TEST_CASE("a node shows a token that has the right", "[http][tokens]") {
   CHECK(token("admin old\nadmin secret\n# rotated\nread other\n").value() == "secret");
   // Release c412ef1 knows such a token only with its quotes.
   CHECK(token("admin \"secret\"\n").value() == "\"secret\"");
-  CHECK(token("write secret\n").error().detail.find("the right admin") != std::string::npos);
+  CHECK(token("write secret\n").error().detail.find("the role admin") != std::string::npos);
   CHECK_FALSE(token(" \n# nothing\n"));
   CHECK_FALSE(token("null\n"));
 }

@@ -76,7 +76,7 @@ TEST_CASE("both sides say what is wrong with a peer's certificate", "[net][tls][
   foreign.authority = ours.file();
   const Row rows[] = {
       {"expired", ours.issue("expired", -1h), "certificate has expired", "certificate expired"},
-      {"foreign", foreign, "not signed by the cluster's authority", "unknown ca"},
+      {"foreign", foreign, "not signed by the cluster's CA", "unknown ca"},
       {"plain text", std::nullopt, "TLS", "it sends TLS, which this node is not set to use"},
   };
   const Row& row = rows[GENERATE(0, 1, 2)];
@@ -224,13 +224,13 @@ TEST_CASE("unusable files are named, with what is wrong with them", "[net][tls]"
         "cannot use the key '" + files.key + "': the certificate has another type of key");
   files = good;
   files.authority = good.key;
-  CHECK(why_unreadable(files).find("cannot use the authority '" + good.key) == 0);
+  CHECK(why_unreadable(files).find("cannot use the CA '" + good.key) == 0);
 
   files = good;
   files.authority = another.file();
   const auto checked = read(files).check();
   REQUIRE_FALSE(checked);
-  CHECK(checked.error().detail.find("not signed by the cluster's authority") != std::string::npos);
+  CHECK(checked.error().detail.find("not signed by the cluster's CA") != std::string::npos);
   const auto expired = read(ours.issue("late", -1s)).check();
   REQUIRE_FALSE(expired);
   CHECK(expired.error().detail.find("certificate has expired") != std::string::npos);

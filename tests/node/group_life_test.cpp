@@ -451,7 +451,7 @@ TEST_CASE("a group that could not begin tells why", "[node][group-life]") {
   } else {
     how = {.join = {nodes.address(2)}, .join_timeout = std::chrono::milliseconds(1)};
     code = Errc::timed_out;
-    detail = "nobody took this node in";
+    detail = "this node failed to join";
   }
   nodes.start(1, 1, how);
   CHECK(propose_once(nodes, nodes.group(1, 1)) == code);

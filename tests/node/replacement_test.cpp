@@ -69,7 +69,7 @@ TEST_CASE("a replaced node that founds a lost group again cannot add its members
   nodes.stop_group(2, 2);
   nodes.run_until([&] { return !nodes.group(1, 2).status().leader; });
   CHECK_THAT(nodes.add(3, 2, 1),
-             Contains(refusal) && Contains("if node 3 founded the group again, erase it there"));
+             Contains(refusal) && Contains("if node 3 created the group again, erase it there"));
   CHECK(nodes.failures(1).empty());
 }
 

@@ -47,7 +47,7 @@ def wipe(*nodes: Node) -> None:
 def expect_refused(node: Node, code: int, flags: list[str], *words: str) -> None:
     expect(node.exit_code_of_start(*flags) == code, node.ending())
     expect_in(node.last_words(), *words)
-    expect("founded group" not in node.logged(), node.logged())
+    expect("created group" not in node.logged(), node.logged())
 
 
 def expect_data(*nodes: Node) -> None:

@@ -519,7 +519,7 @@ TEST_CASE("who waits for a founder waits on while that one joins", "[replica][ga
   nodes.two.tick(seconds(1));
   CHECK(nodes.two.driver.failures.empty());
   CHECK(nodes.two.beginning->waiting_for() ==
-        "node 1 at n1: node 1 joins a cluster and founds none; node 3 at n3: refused");
+        "node 1 at n1: node 1 wants to join a running cluster; node 3 at n3: refused");
 }
 
 // It would undo a removal that has come while it was down.

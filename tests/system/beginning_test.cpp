@@ -123,7 +123,7 @@ TEST_CASE("a founder that lost its disk does not found a second cluster", "[syst
   wait_for("node 2 has finished joining", [&] {
     return read_all(cluster.data(2) / "identity").find(cluster.raft(1)) == std::string::npos;
   });
-  cluster.wait_logged(1, "founded group");
+  cluster.wait_logged(1, "created group");
   cluster.kill(1);
   const bool others_come_later = GENERATE(false, true);
   if (others_come_later) cluster.kill(2);
@@ -141,7 +141,7 @@ TEST_CASE("a founder that lost its disk does not found a second cluster", "[syst
   INFO(advice);
   CHECK(advice.find("node 1 is a member with another data directory") != std::string::npos);
   CHECK(advice.find("curl -X DELETE") != std::string::npos);
-  const std::string founding = line_with("founded group", cluster.log(1));
+  const std::string founding = line_with("created group", cluster.log(1));
   CHECK(founding.find(" in " + cluster.data(1).native()) != std::string::npos);
   CHECK(founding.find(" warning ") != std::string::npos);
 }

@@ -150,11 +150,11 @@ TEST_CASE("the dashboard follows the keys of a token for a prefix, and asks for 
   cluster.found(1);
   Browser browser;
   browser.open(page_of(cluster, 1) + "#a/");
-  browser.wait_text("dialog[open]", "the right read is needed");
+  browser.wait_text("dialog[open]", "the role read is needed");
   // The dialog quotes the first refusal, and that of the metrics is plain text.
   const boost::json::value why =
       browser.run("return send({path: '/metrics', isOptional: true}).catch((e) => e.message)");
-  CHECK(why.as_string().find("the right read is needed") != boost::json::string::npos);
+  CHECK(why.as_string().find("the role read is needed") != boost::json::string::npos);
   browser.type("[name=token]", "some");
   browser.click("dialog[open] button");
   for (const std::string name : {"first", "second", "third"}) {
@@ -174,7 +174,7 @@ TEST_CASE("the dashboard asks for a token, and for another where its rights end"
   cluster.found(1);
   Browser browser;
   browser.open(page_of(cluster, 1) + "#&name");
-  browser.wait_text("dialog[open]", "the right read is needed");
+  browser.wait_text("dialog[open]", "the role read is needed");
   browser.type("[name=token]", "some");
   browser.click("dialog[open] button");
   browser.wait_text("#name", "name");
@@ -245,6 +245,7 @@ TEST_CASE("the dashboard tells what fills the cache, and which node hangs", "[sy
   Browser browser;
   browser.open(page_of(cluster, viewed));
   browser.wait_text("#keys small", "2 keys · 404 B · 1 with ttl");
+  browser.wait_text("#sizes", "with overhead");
   browser.wait_text("#compared", "has not been compared");
   browser.click("#compare");
   browser.click("#yes");

@@ -91,7 +91,7 @@ TEST_CASE("a listed node that lost its disk founds no second cluster", "[system]
   for (const int id : {2, 4 - lost}) cluster.launch(id, {cluster.members});
   REQUIRE(cluster.wait_end(lost) == refused);
   const std::string log = cluster.log(lost).substr(old_log);
-  CHECK_THAT(log, !Contains("founded"));
+  CHECK_THAT(log, !Contains("created group"));
   CHECK_THAT(log, Contains("add --join=HOST:PORT") && Contains(" replace "));
 
   const Words flags{"--node=" + std::to_string(lost),

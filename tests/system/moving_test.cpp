@@ -65,7 +65,7 @@ TEST_CASE("a newcomer that nobody reaches is refused with its address", "[system
                "--join=" + cluster.http(1), "--join-timeout=2s", "--advertise-raft=" + nowhere});
   INFO(run.log);
   CHECK(run.ended == Ended{unreachable, 0});
-  CHECK(run.log.find("waiting for a member to take this node in: node 2 cannot be reached at the "
+  CHECK(run.log.find("waiting for a member to add this node: node 2 cannot be reached at the "
                      "address that it advertises, " +
                      nowhere) != std::string::npos);
   CHECK(run.log.find("--advertise-raft") != std::string::npos);

@@ -95,7 +95,7 @@ TEST_CASE("inspect and recover examine the keys on disk", "[system][offline]") {
     INFO(inspected.log);
     CHECK(inspected.ended == Ended{74, 0});
     CHECK(mentions(inspected, finding));
-    CHECK_FALSE(mentions(run_on(cluster, 1, "recover", {"--keep=1", "--yes"}), "founded cluster"));
+    CHECK_FALSE(mentions(run_on(cluster, 1, "recover", {"--keep=1", "--yes"}), "created cluster"));
   };
   const auto take_earlier = [&](const std::string& name) {
     fs::remove_all(cluster.data(1) / name);

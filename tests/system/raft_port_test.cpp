@@ -85,7 +85,7 @@ TEST_CASE("a node warns when its CA expires before its own certificate", "[syste
   Cluster cluster("memory", {"--tls-cert=" + files.certificate, "--tls-key=" + files.key,
                              "--tls-ca=" + files.authority});
   cluster.found(1);
-  const std::string warning = "the CA certificate 'CN=" + authority.name() + "' ends in 2 days";
+  const std::string warning = "the CA certificate 'CN=" + authority.name() + "' expires in 2 days";
   cluster.wait_logged(1, warning);
   CHECK_THAT(cluster.log(1), Catch::Contains("starts: TLS is on, tokens are off"));
 }

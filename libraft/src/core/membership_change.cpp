@@ -68,7 +68,7 @@ class Editor {
     member.promote = member.promote && role == Role::learner;
     if (Member* present = find(member.id)) {
       if (present->instance != member.instance) {
-        return refuse("node " + to_string(member.id) + " is a member with another instance",
+        return refuse("node " + to_string(member.id) + " belongs to another data directory",
                       Errc::id_taken);
       }
       // A voter that is added as a learner stays a voter.

@@ -217,7 +217,8 @@ class Conversion {
 };
 
 Error not_converted(const std::string& directory, const Error& why) {
-  Error error = within("cannot convert " + directory + " from release aa8bf2e", why);
+  Error error =
+      within("cannot convert " + directory + " from release aa8bf2e (0.1.0-preview)", why);
   error.detail += "; the old data is left in place";
   if (why.code == Errc::storage_full) error.detail += ", and a second copy of it needs room";
   return error;
@@ -241,7 +242,8 @@ Result<std::unique_ptr<storage::RocksEngine>> open_converted(const std::string& 
       is_old = converter->is_old(directory, find_snapshot_start(**snapshots));
     }
     if (!is_old.value_or(false)) return engine;
-    RAFT_LOG(options.log, warning, "converting " + directory + " from release aa8bf2e");
+    RAFT_LOG(options.log, warning,
+             "converting " + directory + " from release aa8bf2e (0.1.0-preview)");
     if (boot) built = storage::check_boot(old_log, *boot);
     if (built) built = Conversion(directory, old_log, **snapshots, converter).build(options);
   }
@@ -256,7 +258,8 @@ Result<std::unique_ptr<storage::RocksEngine>> open_converted(const std::string& 
   if (!switched) {
     return within("the next start goes on with converting " + directory, switched.error());
   }
-  RAFT_LOG(options.log, warning, "converted " + directory + "; aa8bf2e cannot open it any more");
+  RAFT_LOG(options.log, warning,
+           "converted " + directory + "; 0.1.0-preview cannot open it any more");
   return storage::RocksEngine::open(options);
 }
 

@@ -48,7 +48,8 @@ std::string describe_verdict(long verdict) {
     case X509_V_ERR_CERT_SIGNATURE_FAILURE:  // Signed by another authority of the same name.
     case X509_V_ERR_DEPTH_ZERO_SELF_SIGNED_CERT:
     case X509_V_ERR_SELF_SIGNED_CERT_IN_CHAIN:
-      return "not signed by the cluster's authority (" + text + ")";
+      return "not signed by the cluster's CA (" + text +
+             "); give all nodes the same CA, and certificates that it has signed";
     default:
       return text;
   }
@@ -88,7 +89,7 @@ Result<TlsCredentials> TlsCredentials::read(const TlsFiles& files) {
 
   ERR_clear_error();
   if (SSL_CTX_load_verify_locations(context, files.authority.c_str(), nullptr) != 1) {
-    return unusable("authority", files.authority);
+    return unusable("CA", files.authority);
   }
   if (SSL_CTX_use_certificate_chain_file(context, files.certificate.c_str()) != 1) {
     return unusable("certificate", files.certificate);
@@ -149,7 +150,8 @@ TlsSession::TlsSession(ssl_ctx_st& context, Side side) : session_(allocated(SSL_
 Result<void> TlsSession::decrypt(BytesView received, Bytes& plain) {
   if (!std::exchange(has_received_, true) && !begins_tls(received)) {
     BIO_write(SSL_get_wbio(session_.get()), no_plain_text.data(), int{no_plain_text.size()});
-    return Error{Errc::invalid_argument, "it sends plain text"};
+    return Error{Errc::invalid_argument,
+                 "it sends plain text; turn TLS on for all nodes or for none"};
   }
   ERR_clear_error();
   BIO_write(SSL_get_rbio(session_.get()), received.data(), static_cast<int>(received.size()));

@@ -47,7 +47,7 @@ Result<void> GroupRun::open() {
       storage::is_erased(engine_, id)) {
     return Error{Errc::conflict, "group " + to_string(id) +
                                      " was erased on this node and may live on elsewhere: join it, "
-                                     "or found a group with another id"};
+                                     "or create a group with another id"};
   }
   return hosted_.open();
 }

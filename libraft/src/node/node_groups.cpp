@@ -177,7 +177,7 @@ Result<void> Node::Impl::recover_group(GroupId lost, GroupId fresh, StateMachine
   release(fresh);
   if (!recovered) return recovered;
   RAFT_LOG(log_, warning,
-           "founded group " + to_string(fresh) + " on the replica of group " + to_string(lost));
+           "created group " + to_string(fresh) + " on the replica of group " + to_string(lost));
   return {};
 }
 

@@ -57,7 +57,7 @@ class Examination {
     if (legacy::is_switching(directory_)) {
       found.needs_conversion = true;
       return wrong({Errc::conflict,
-                    "the conversion from release aa8bf2e was interrupted; no data "
+                    "the conversion from release aa8bf2e (0.1.0-preview) was interrupted; no data "
                     "is lost, and the next start of the node completes it"});
     }
     if (!std::filesystem::exists(options.folder + "/CURRENT")) {
@@ -236,7 +236,7 @@ std::string to_string(const Inspection& inspection) {
   }
   for (const auto& [id, group] : inspection.groups) text += describe(id, group);
   if (inspection.needs_conversion)
-    text += "written by release aa8bf2e; the next start converts it\n";
+    text += "written by release aa8bf2e (0.1.0-preview); the next start converts it\n";
   if (std::ranges::any_of(inspection.groups,
                           [](const auto& item) { return !item.second.doubt.empty(); })) {
     text +=
@@ -269,9 +269,10 @@ Result<ClusterId> recover(const std::string& directory, NodeId node, MachineKind
   }
   // Only the program that owns the directory knows whether its commands need converting too.
   if (examination.found.needs_conversion) {
-    return Error{Errc::conflict, directory +
-                                     " was written by release aa8bf2e: first start the node "
-                                     "once, or call legacy::convert(), which converts it"};
+    return Error{Errc::conflict,
+                 directory +
+                     " was written by release aa8bf2e (0.1.0-preview): first start the node "
+                     "once, or call legacy::convert(), which converts it"};
   }
   const std::map<GroupId, GroupFiles>& groups = examination.found.groups;
   if (!groups.empty() && examination.unusable.size() == groups.size()) {

@@ -27,7 +27,8 @@ Texts texts(Errc code) {
     case Errc::conflict:
       return {"conflict", "another change is under way, or the membership is not the expected one"};
     case Errc::id_taken:
-      return {"id_taken", "the node id belongs to another instance; remove that member first"};
+      return {"id_taken",
+              "the node id belongs to another data directory; remove that member first"};
     case Errc::invalid_argument:
       return {"invalid_argument", "the request can never succeed as it is"};
     case Errc::too_large:

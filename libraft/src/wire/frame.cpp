@@ -149,7 +149,8 @@ Result<std::optional<Frame>> FrameReader::next(const Expected& expected) {
   if (const Result<void> checked = check(header, expected); !checked) return checked.error();
   if (header_checksum(unread_) != header.header_crc) {
     return corrupt(is_of_first_release(header, unread_)
-                       ? "the peer runs release aa8bf2e, which cannot share a cluster with later "
+                       ? "the peer runs release aa8bf2e (0.1.0-preview), which cannot share a "
+                         "cluster with later "
                          "ones; stop all nodes, upgrade all, and start them again: no data is lost"
                        : "a frame header with a wrong checksum");
   }

@@ -47,7 +47,7 @@ Result<std::optional<RecoveredLog>> Beginning::open() {
     if (const auto written = join(founding.join); !written) return written.error();
   } else if (founding.bootstrap || founding.wait_to_be_added || !founding.join.empty()) {
     RAFT_LOG(ports_.log, info,
-             "the data directory holds a member: founding and joining are ignored");
+             "this node is a member already, so it neither creates nor joins a cluster");
   }
   warn_of_unused_backup(options_, ports_.log, "the data directory holds a member already");
   if (!still_joins) state_.emplace<Started>();
@@ -62,7 +62,7 @@ Result<std::optional<RecoveredLog>> Beginning::begin(RecoveredLog nothing) {
   if (founding.wait_to_be_added) seeds = {waits_to_be_added};
   const bool founds = founding.bootstrap || !founding.initial_members.empty();
   if (founds && start_.is_joining_known_cluster()) {
-    RAFT_LOG(ports_.log, info, "this node is joining a cluster: founding one is ignored");
+    RAFT_LOG(ports_.log, info, "this node is joining a cluster, so it creates none");
   } else if (founds) {
     Result<std::optional<RecoveredLog>> log = bootstrap_.begin(nothing);
     if (log && *log) state_.emplace<Started>();
@@ -86,8 +86,8 @@ Result<std::optional<RecoveredLog>> Beginning::begin(RecoveredLog nothing) {
     return Error{Errc::invalid_argument,
                  ports_.identity.identity()->cluster
                      ? "this node has no data of group " + to_string(options_.group) +
-                           ": found it or join it"
-                     : "the data directory is empty: found a cluster or join one"};
+                           ": bootstrap it or join it"
+                     : "the data directory is empty: bootstrap a cluster or join one"};
   }
   return std::optional(std::move(nothing));
 }
@@ -259,8 +259,7 @@ std::string Beginning::waiting_for() const {
   if (start_.failure() || !is_outside()) return {};
   if (bootstrap_.is_active()) return bootstrap_.waiting_for();
   if (leader_) return "node " + to_string(leader_) + ", the leader, to send the cluster's data";
-  if (is_joining())
-    return "a member to take this node in: " + std::get<Joiner>(state_).last_answer();
+  if (is_joining()) return "a member to add this node: " + std::get<Joiner>(state_).last_answer();
   return "a member to add this node and to reach it at " + start_.home.address;
 }
 

@@ -159,7 +159,7 @@ void Bootstrap::answered_gathering(const Result<Introduction>& introduction) {
   if (is_founder() && begins_empty && expects_backup(introduction)) {
     return start_.fail({Errc::invalid_argument,
                         introduction->reply->detail + ", but node " + to_string(start_.self().id) +
-                            ", which founds the cluster, has none: give the "
+                            ", which creates the cluster, has none: give the "
                             "backup to that node, or to none"});
   }
   if (!gathering_->is_complete()) start_.log_first_trouble();
@@ -175,7 +175,7 @@ Result<RecoveredLog> Bootstrap::found(const Gathering& founders) {
   if (const ClusterVersion needed = founded_on_.version();
       founders.shared_version(needed) != needed) {
     return Error{Errc::newer_format, "the backup has version " + to_string(needed) +
-                                         ", but another founder runs or holds version " +
+                                         ", but another initial member runs or holds version " +
                                          to_string(founders.shared_version(needed))};
   }
   if (const ClusterId given = founders.cluster() ? founders.cluster() : wanted_cluster()) {
@@ -204,7 +204,7 @@ Result<RecoveredLog> Bootstrap::found(const Gathering& founders) {
   });
   if (!named) return named.error();
   RAFT_LOG(ports_.log, warning,
-           "founded group " + to_string(options_.group) +
+           "created group " + to_string(options_.group) +
                (is_first ? " of the new cluster " : " of cluster ") + to_string(cluster) + " in " +
                start_.home.folder + ", with the members " + list_of(members) +
                (founded_on_.last > Index{}
@@ -216,12 +216,12 @@ Result<RecoveredLog> Bootstrap::found(const Gathering& founders) {
 std::string Bootstrap::waiting_for() const {
   if (!gathering_->is_complete()) return gathering_->missing();
   if (!held_by_.empty()) return "its turn: " + held_by_;
-  if (start_.is_writing()) return "the disk, to which it writes how the group begins";
+  if (start_.is_writing()) return "the disk to store the group's first entry";
   if (is_founder()) {
-    return "members that know this node from before; if none calls within two seconds, it founds "
-           "a cluster";
+    return "members of an existing cluster; if none connects within two seconds, this node creates "
+           "a new cluster";
   }
-  return "node " + to_string(gathering_->members().front().id) + " to found the cluster";
+  return "node " + to_string(gathering_->members().front().id) + " to create the cluster";
 }
 
 // --- callers of other clusters ---
@@ -288,7 +288,7 @@ void Bootstrap::answered_claim(const Introduction& introduction) {
     start_.fail(
         {Errc::conflict, "node " + to_string(start_.self().id) +
                              detail::phrase::belongs_to_cluster + to_string(theirs) +
-                             ", whose data it lacks: it may join that, but found no other one"});
+                             ", whose data it lacks: it may join that, but not create another"});
   }
 }
 
@@ -324,7 +324,7 @@ Result<void> Bootstrap::answer(const FoundingRequest& request, NodeId from, cons
     if (named == nullptr) {
       return Error{Errc::conflict, own + detail::phrase::belongs_to_cluster +
                                        to_string(identity->cluster) + ", of which " + other +
-                                       " is no member: it may join that, but found no other one"};
+                                       " is no member: it may join that, but not create another"};
     }
     if (named->instance != request.instance) return Error{Errc::id_taken, id_is_taken(*named)};
     if (!is_from_founder) return {};
@@ -336,7 +336,7 @@ Result<void> Bootstrap::answer(const FoundingRequest& request, NodeId from, cons
   // A joining node refuses to take part in a bootstrap. The error is retryable, because the refusal
   // does not prove that the requester is misconfigured. For example, this node may have
   // bootstrapped a cluster with the requester, lost its disk, and be rejoining that cluster now.
-  if (is_joining) return Error{Errc::not_leader, own + " joins a cluster and founds none"};
+  if (is_joining) return Error{Errc::not_leader, own + " wants to join a running cluster"};
   // If this node is bootstrapping too (`gathering_`), both nodes must list the same initial
   // members. Otherwise this node is only waiting to be added, and accepts any list.
   if (!gathering_ || is_same_list(gathering_->members(), request.members)) {
@@ -347,7 +347,7 @@ Result<void> Bootstrap::answer(const FoundingRequest& request, NodeId from, cons
   const std::string why = "the lists of members differ: " + own + " was started with " +
                           list_of(gathering_->members()) + "; " + other + " with " +
                           list_of(request.members) +
-                          "; correct the wrong list, and start all that have ended";
+                          "; correct the wrong list, and restart the nodes that have exited";
   if (const auto line = throttle_.pass("lists", why, start_.now().time_since_epoch())) {
     RAFT_LOG(ports_.log, warning, *line);
   }
@@ -361,12 +361,12 @@ Result<void> Bootstrap::answer_founder(const FoundingRequest& request, NodeId fo
   if (awaits_first_data()) {
     return Error{Errc::not_leader,
                  own + " waits for the data of cluster " + to_string(start_.identity()->cluster) +
-                     " and founds no other one; if that cluster is lost for good, empty the "
+                     ", and creates no new one; if that cluster is lost for good, empty the "
                      "directory of " +
                      own + ", which holds no data"};
   }
   if (claimant_ || start_.now() < no_founding_before_) {
-    return Error{Errc::not_leader, own + " first listens for members that know it from before"};
+    return Error{Errc::not_leader, own + " is still checking whether a cluster exists already"};
   }
   if (const auto agreed = agree_to(founder); !agreed) return agreed;
   agreed_to_ = {request.instance, request.id.boot};

@@ -115,7 +115,7 @@ Joiner::Outcome Joiner::answered(const Result<ServiceReply>& reply, Instant now)
   }
   if (now >= give_up_) {
     return Error{Errc::timed_out,
-                 "nobody took this node in: " +
+                 "this node failed to join: " +
                      (turn_ <= leaders_answer_until_ ? leaders_answer_ : last_answer_)};
   }
   if (reply && code == Errc::not_leader && !reply->leader_address.empty()) {
@@ -202,7 +202,7 @@ Result<void> Gathering::judge(const Introduction& introduction, ClusterId own) {
   }
   // Version 1 agrees even while it runs the group that this node has erased.
   if (was_erased_ && !has(peer.version_max, Feature::erasure)) {
-    return Error{Errc::not_leader, "its release cannot found a group again that was erased"};
+    return Error{Errc::not_leader, "its release cannot create an erased group again"};
   }
   return {};
 }
@@ -228,7 +228,7 @@ Result<void> FounderChoice::agree(NodeId founder, Instant now) {
   for (const Hold& first : {smallest_, agreed_}) {
     if (first.founder == founder || now >= first.until) continue;
     return Error{Errc::not_leader, "node " + to_string(first.founder) +
-                                       " founds the cluster first, with another group"};
+                                       " creates the cluster first with another group"};
   }
   agreed_ = hold;
   return {};

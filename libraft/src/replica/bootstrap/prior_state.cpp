@@ -19,7 +19,7 @@ Result<void> check_durable(const DurableStateMachine& machine, const RecoveredLo
     return Error{Errc::corrupt,
                  "the state machine has applied " + to_string(applied) +
                      ", but the log ends at 0; put back the data directory, or empty the store "
-                     "and join again, or found a new cluster on it with Founding::from_store"};
+                     "and join again, or create a new cluster on it with Founding::from_store"};
   }
   // Reject a store whose data did not come from the log, unless this node founded the cluster from
   // that data. In that case the log begins at `origin`, and the node crashed before restoring the
@@ -29,7 +29,7 @@ Result<void> check_durable(const DurableStateMachine& machine, const RecoveredLo
                std::string("the state machine's store has data that no log has written, and that "
                            "other nodes would lack; ") +
                    (founds ? "set Founding::from_store to begin the cluster with it"
-                           : "only the node that founds the cluster may have such data: start "
+                           : "only the node that creates the cluster may have such data: start "
                              "this one with an empty store, or with its own")};
 }
 

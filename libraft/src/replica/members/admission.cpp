@@ -47,7 +47,7 @@ Result<void> admit(const StartContext& start, const Hello& by, const Replica* re
     return Error{Errc::conflict, own + " runs a group of this id in which " + asker +
                                      " has another data directory: if the replica on " + own +
                                      " is out of date, erase it first; if " + asker +
-                                     " founded the group again, erase it there instead"};
+                                     " created the group again, erase it there instead"};
   }
   // Refuse a requester that is not in this replica's membership. The request may be legitimate, if
   // this replica has missed its own removal and the requester was added later. But the requester

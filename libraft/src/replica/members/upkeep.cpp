@@ -25,7 +25,8 @@ void Upkeep::tell_address() {
     return;
   }
   RAFT_LOG(context_.ports.log, info,
-           "telling the cluster that this node is now at " + context_.self.address);
+           "announcing this node's addresses to the cluster; its Raft address is " +
+               context_.self.address);
   MembershipChange change;
   change.update.push_back({core_.id(), context_.self.address, context_.options.attributes});
   requests_.ask(Change{std::move(change)}, Done([this](const Result<void>& result) {

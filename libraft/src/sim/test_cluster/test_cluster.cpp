@@ -485,7 +485,7 @@ NodeId TestCluster::add_node(Founding founding) {
   NodeId id;
   impl_->act([&] {
     impl_->require(!founding.bootstrap && founding.initial_members.empty(),
-                   "a new node must join the cluster, and cannot found another one");
+                   "a new node must join the cluster, and cannot create another one");
     if (!founding.wait_to_be_added && founding.join.empty()) {
       for (const NodeId other : nodes()) founding.join.push_back(node(other).address());
     }

@@ -130,7 +130,7 @@ void Reception::received(Connection& connection, GroupId group, ServiceMessage&&
   if (newcomer->has_asked || !may_ask) {
     log("question" + connection.remote_host(),
         "closed the connection of " + connection.remote() +
-            ": an introduction is for one request to join or to found");
+            ": an introduction is for one request to join or to bootstrap");
     connection.close();
     newcomers_.erase(newcomer);
     return;
