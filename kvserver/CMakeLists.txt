@@ -76,7 +76,7 @@ add_subdirectory(clients)
 add_executable(kvctl
   input/lines.cpp input/values.cpp
   kvctl/arguments.cpp kvctl/backup.cpp kvctl/cluster.cpp kvctl/connection.cpp kvctl/keys.cpp
-  kvctl/main.cpp kvctl/output.cpp kvctl/status.cpp)
+  kvctl/main.cpp kvctl/output.cpp kvctl/replacement.cpp kvctl/requests.cpp kvctl/status.cpp)
 set_target_properties(kvctl PROPERTIES UNITY_BUILD ON UNITY_BUILD_BATCH_SIZE 0)
 target_include_directories(kvctl PRIVATE ${PROJECT_SOURCE_DIR})
 target_compile_definitions(kvctl PRIVATE KVSERVER_VERSION="${PROJECT_VERSION}")

@@ -9,7 +9,6 @@
 #include <climits>
 #include <cstring>
 #include <filesystem>
-#include <iostream>
 
 #include "kvserver/kvctl/commands.hpp"
 #include "kvserver/kvctl/signals.hpp"
@@ -94,26 +93,21 @@ class UnfinishedFile {
   int descriptor_ = -1;
 };
 
-// Counts the downloaded bytes. On a terminal it shows the count in a progress line, which the
-// destructor erases.
+// Counts the downloaded bytes, and shows the count.
 class Progress {
  public:
-  ~Progress() {
-    if (is_shown_) std::cerr << "\r\033[K";
-  }
-
   void add(std::size_t bytes) {
     bytes_ += bytes;
     const auto now = std::chrono::steady_clock::now();
-    if (!is_shown_ || now < next_) return;
+    if (now < next_) return;
     next_ = now + std::chrono::milliseconds(200);
-    std::cerr << "\r\033[Kreceived " + size_text(bytes_);
+    line_.show("received " + size_text(bytes_));
   }
 
   std::uint64_t bytes() const { return bytes_; }
 
  private:
-  bool is_shown_ = ::isatty(STDERR_FILENO) != 0;
+  ProgressLine line_;
   std::uint64_t bytes_ = 0;
   std::chrono::steady_clock::time_point next_;
 };
@@ -131,7 +125,7 @@ std::uint64_t download(Cache& cache, const Arguments& arguments,
     progress.add(part.size());
     return true;
   };
-  cache.request(call);
+  request(cache, call);
   if (!verifier.is_intact()) throw Failure(Exit::file, "the backup arrived corrupt");
   return progress.bytes();
 }

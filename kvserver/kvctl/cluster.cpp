@@ -9,15 +9,6 @@ namespace {
 
 namespace json = boost::json;
 
-// Sends an administrative request. The client first switches to a node that responds and has a
-// leader. It cannot rely on failover, because a request that may have been applied is not retried.
-Cache::Response administer(Cache& cache, const Arguments& arguments, Cache::Call call) {
-  if (!call.timeout) call.timeout = std::chrono::seconds(30);
-  if (const auto timeout = arguments.duration("timeout")) call.timeout = timeout;
-  find_serving_node(cache);
-  return cache.request(call);
-}
-
 // Parses the arguments ID RAFT HTTP at the end of the command line.
 json::object new_member(const Arguments& arguments) {
   const auto words = arguments.words.end() - 3;
@@ -60,10 +51,6 @@ Exit report_comparison(Cache& cache, const Arguments& arguments, Cache::Call cal
 
 }  // namespace
 
-json::object document(Cache& cache, const Cache::Call& call) {
-  return json::parse(cache.request(call).body()).as_object();
-}
-
 std::string field(const json::value& object, std::string_view name) {
   const json::value* const value =
       object.is_object() ? object.get_object().if_contains(name) : nullptr;
@@ -71,7 +58,16 @@ std::string field(const json::value& object, std::string_view name) {
   return value->is_string() ? std::string(value->get_string()) : json::serialize(*value);
 }
 
-void find_serving_node(Cache& cache) { cache.request({.path = "/v1/cluster/leader"}); }
+const json::value* find_member(const json::value& cluster, const std::string& id) {
+  for (const json::value& member : cluster.at("members").as_array()) {
+    if (field(member, "id") == id) return &member;
+  }
+  return nullptr;
+}
+
+bool is_voter(const json::value& member) {
+  return field(member, "role") == "voter" || field(member, "role") == "leader";
+}
 
 Exit list_members(Cache& cache, const Arguments& arguments) {
   const json::object cluster = document(cache, {.path = "/v1/cluster"});
@@ -109,25 +105,7 @@ Exit replace_member(Cache& cache, const Arguments& arguments) {
     throw Failure(Exit::usage,
                   "the new node needs another id; to keep the id, run kvserver replace");
   }
-  find_serving_node(cache);
-  const json::object cluster = document(cache, {.path = "/v1/cluster"});
-  json::array voters;
-  bool has_old = false;
-  for (const json::value& member : cluster.at("members").as_array()) {
-    if (field(member, "role") != "voter" && field(member, "role") != "leader") continue;
-    if (field(member, "id") == old_name) {
-      has_old = true;
-    } else {
-      voters.push_back(json::object{
-          {"id", member.at("id")}, {"raft", member.at("raft")}, {"http", member.at("http")}});
-    }
-  }
-  if (!has_old) throw Failure(Exit::absent, "node " + old_name + " is not a voter");
-  voters.push_back(successor);
-  Cache::Call call{Cache::Verb::put, "/v1/cluster/members", "", serialize(voters)};
-  call.headers = {{"If-Match", '"' + field(cluster, "membership_index") + '"'}};
-  call.timeout = std::chrono::minutes(10);  // Allows time for the new node to catch up.
-  administer(cache, arguments, call);
+  replace_voter(cache, arguments, old_id, successor);
   return report_removal(arguments, old_id,
                         "replaced node " + old_name + " with node " + field(successor, "id"),
                         {{"removed", old_id}, {"added", successor.at("id")}});

@@ -25,4 +25,9 @@ struct Failure : std::runtime_error {
   Exit exit;
 };
 
+struct ForeignServer : Failure {
+  explicit ForeignServer(const std::string& address)
+      : Failure(Exit::refused, address + " is not a kvserver; correct --urls or KV_URLS") {}
+};
+
 }  // namespace kvctl

@@ -1,6 +1,7 @@
 // The commands that read and write keys.
 #include <unistd.h>
 
+#include <charconv>
 #include <cstdio>
 #include <cstring>
 #include <memory>
@@ -40,7 +41,7 @@ std::string path_in(const Arguments& arguments) {
 
 // Returns whether the key existed.
 bool delete_key(Cache& cache, const Arguments& arguments) try {
-  cache.request({Cache::Verb::delete_, path_in(arguments), "strict=true&" + query_of(arguments)});
+  request(cache, {Cache::Verb::delete_, path_in(arguments), "strict=true&" + query_of(arguments)});
   return true;
 } catch (const Cache::Error& error) {
   if (error.detail != kv::input::no_such_key) throw;
@@ -96,35 +97,52 @@ boost::json::object entry_object(const Cache::Entry& entry, bool has_value) {
   return object;
 }
 
-// Reads a key's value, log index and TTL with a single request, so that they are consistent.
-boost::json::object read_with_ttl(Cache& cache, const Arguments& arguments) {
-  const std::string& key = key_in(arguments);
-  const Cache::Response response = cache.send(Cache::Verb::get, key, query_of(arguments));
-  if (response.result_int() == 404) throw no_such_key(key);
-  const std::string tag(response["ETag"]);
-  const Cache::Index index = std::stoull(tag.substr(tag.find('"') + 1));
-  boost::json::object object = entry_object({key, response.body(), index}, true);
-  if (const std::string ttl(response["X-KV-TTL"]); !ttl.empty()) object["ttl"] = std::stoull(ttl);
+// Sends a request for a key that must exist.
+Cache::Response request_key(Cache& cache, const Arguments& arguments, Cache::Verb method,
+                            const std::string& query) try {
+  return request(cache, {method, path_in(arguments), query});
+} catch (const Cache::Error& error) {
+  if (error.status != 404 || error.detail.starts_with(kv::input::no_such_route)) throw;
+  throw no_such_key(key_in(arguments));
+}
+
+// Parses the number at the start of `text`, which is the named `part` of a successful response.
+template <class Number>
+Number number_from(std::string_view text, const std::string& part) {
+  Number number = 0;
+  if (std::from_chars(text.data(), text.data() + text.size(), number).ec == std::errc{}) {
+    return number;
+  }
+  throw Failure(Exit::refused, "the request succeeded, but the response has no number in its " +
+                                   part + "; check whether a proxy changes it");
+}
+
+// Accepts a bare number, or one in quotes as in the ETag W/"7".
+std::uint64_t header_number(const Cache::Response& response, const std::string& name) {
+  const std::string text(response[name]);
+  return number_from<std::uint64_t>(text.substr(text.find('"') + 1), "header " + name);
+}
+
+boost::json::object entry_with_ttl(const std::string& key, const Cache::Response& response) {
+  boost::json::object object =
+      entry_object({key, response.body(), header_number(response, "ETag")}, true);
+  if (!response["X-KV-TTL"].empty()) object["ttl"] = header_number(response, "X-KV-TTL");
   return object;
 }
 
 }  // namespace
 
 Exit get_key(Cache& cache, const Arguments& arguments) {
-  if (arguments.has("json")) {
-    print_json(read_with_ttl(cache, arguments));
-    return Exit::success;
-  }
-  const auto entry = cache.entry(key_in(arguments), query_of(arguments));
-  if (!entry) throw no_such_key(key_in(arguments));
-  print_value(entry->value);
+  const auto response = request_key(cache, arguments, Cache::Verb::get, query_of(arguments));
+  arguments.has("json") ? print_json(entry_with_ttl(key_in(arguments), response))
+                        : print_value(response.body());
   return Exit::success;
 }
 
 Exit put_key(Cache& cache, const Arguments& arguments) {
   const std::string value = value_in(arguments);
   const Cache::Response response =
-      cache.request({Cache::Verb::put, path_in(arguments), query_of(arguments), value});
+      request(cache, {Cache::Verb::put, path_in(arguments), query_of(arguments), value});
   if (arguments.words.size() == 1 && value.empty()) {
     print_note(
         "kvctl: warning: the input was empty, and so is the value now; --from=- refuses that");
@@ -132,7 +150,7 @@ Exit put_key(Cache& cache, const Arguments& arguments) {
     print_note("kvctl: warning: the value is now a hyphen; --from=- reads the standard input");
   }
   if (arguments.has("json")) {
-    print_json({{"index", std::stoull(std::string(response["X-Raft-Index"]))},
+    print_json({{"index", header_number(response, "X-Raft-Index")},
                 {"created", response.result_int() == 201}});
   }
   return Exit::success;
@@ -156,15 +174,21 @@ Exit delete_keys(Cache& cache, const Arguments& arguments) {
 
 Exit increment_key(Cache& cache, const Arguments& arguments) {
   const std::string by = arguments.words.size() > 1 ? arguments.words[1] : "1";
-  const long sum =
-      cache.incr(key_in(arguments), "by=" + Cache::percent_encode(by) + "&" + query_of(arguments));
+  const std::string query = "op=incr&by=" + Cache::percent_encode(by) + "&" + query_of(arguments);
+  const auto response = request(cache, {Cache::Verb::post, path_in(arguments), query});
+  const auto sum = number_from<std::int64_t>(response.body(), "body");
   arguments.has("json") ? print_json({{"value", sum}}) : print(std::to_string(sum) + "\n");
   return Exit::success;
 }
 
 Exit touch_key(Cache& cache, const Arguments& arguments) {
-  const std::string& key = key_in(arguments);
-  if (!cache.touch(key, to_duration(arguments.words[1], "TTL"))) throw no_such_key(key);
+  const Cache::Duration ttl = to_duration(arguments.words[1], "TTL");
+  try {
+    request_key(cache, arguments, Cache::Verb::post,
+                "op=touch&ttl=" + std::to_string(ttl.count()) + "ms");
+  } catch (const Cache::Error& error) {
+    if (error.code != "reply_gone") throw;  // That code says that an earlier attempt was applied.
+  }
   if (arguments.has("json")) print_json({{"touched", 1}});
   return Exit::success;
 }
@@ -183,7 +207,12 @@ Exit list_keys(Cache& cache, const Arguments& arguments) {
     print_table(std::exchange(rows, {}));
     bytes = 0;
   };
-  cache.for_each(prefix_in(arguments), show, query_of(arguments));
+  try {
+    cache.for_each(prefix_in(arguments), show, query_of(arguments));
+  } catch (const Cache::Error& error) {
+    check_sender(cache, error);
+    throw;
+  }
   if (is_table) print_table(rows);
   return Exit::success;
 }
@@ -193,6 +222,11 @@ Exit watch_keys(Cache& cache, const Arguments& arguments) {
   if (left == 0) throw Failure(Exit::usage, "--count is 1 or more");
   Cache::Watch what{prefix_in(arguments), arguments.number("from"), arguments.has("keys")};
   what.patience = arguments.duration("patience");
+  // The client hides the headers of a watch, and would reconnect to a web server for ever. The
+  // timeout is short, so that a node that hangs hardly delays the watch.
+  Cache first = client_for(cache.nodes.front(), cache);
+  first.options.timeout /= 4;
+  expect_kvserver(first);
   cache.watch(what, [&](const Cache::Event& event) {
     boost::json::object object{{"event", event.type}, {"index", event.index}};
     Row row{std::to_string(event.index), event.type};

@@ -145,4 +145,14 @@ void print_table(std::vector<Row> rows) {
 
 void print_note(std::string_view line) { std::fputs((escaped(line) + "\n").c_str(), stderr); }
 
+ProgressLine::ProgressLine() : is_shown_(::isatty(STDERR_FILENO) != 0) {}
+
+ProgressLine::~ProgressLine() {
+  if (is_shown_) std::fputs("\r\033[K", stderr);
+}
+
+void ProgressLine::show(std::string_view text) const {
+  if (is_shown_) std::fprintf(stderr, "\r\033[K%s", escaped(text).c_str());
+}
+
 }  // namespace kvctl

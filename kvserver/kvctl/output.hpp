@@ -30,4 +30,18 @@ void print_table(std::vector<Row> rows);
 // Writes a line to stderr, so that it does not affect scripts that parse stdout.
 void print_note(std::string_view line);
 
+// A line on stderr that each show() overwrites and the destructor erases. Only a terminal gets it.
+class ProgressLine {
+ public:
+  ProgressLine();
+  ProgressLine(const ProgressLine&) = delete;
+  ProgressLine& operator=(const ProgressLine&) = delete;
+  ~ProgressLine();
+
+  void show(std::string_view text) const;
+
+ private:
+  bool is_shown_;
+};
+
 }  // namespace kvctl

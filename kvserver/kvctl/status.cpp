@@ -12,6 +12,8 @@ namespace {
 
 namespace json = boost::json;
 
+constexpr const char* is_foreign = "is not a kvserver";
+
 // The result of querying one URL. Both JSON documents are null if the node did not respond.
 // NOLINTNEXTLINE(bugprone-exception-escape): the assignment of JSON is not noexcept.
 struct Probe {
@@ -27,6 +29,7 @@ struct Health {
   std::vector<std::string> warnings;  // Conditions that will stop a node later.
   std::string summary;                // Shown if the cluster has no problems.
   json::array nodes;
+  Exit failure = Exit::unhealthy;  // The exit code if there are problems.
 };
 
 // Collects the failure reasons from a /readyz response, whose lines have the form "[-]name reason".
@@ -43,10 +46,7 @@ std::string failed_checks(const std::string& page) {
 }
 
 Probe probe(const Cache::Node& node, const Cache& all) {
-  Cache cache{{node}, all.options};
-  // Reuse the loaded credentials, since they may come from a pipe, which can be read only once.
-  cache.shared_.credentials = all.shared_.credentials;
-  cache.options.patience = {};
+  Cache cache = client_for(node, all);
   Probe found{node.host + ":" + node.port};
   try {
     json::object status = document(cache, {.path = "/v1/status"});
@@ -57,6 +57,8 @@ Probe probe(const Cache::Node& node, const Cache& all) {
     if (error.status == 401 || error.status == 403) throw;
     found.problem = error.status == 0 ? "does not answer (" + error.detail + ")"
                                       : "is not ready (" + failed_checks(error.detail) + ")";
+  } catch (const ForeignServer&) {
+    found.problem = is_foreign;
   }
   return found;
 }
@@ -126,6 +128,36 @@ void add_warnings(const json::value& status, Health& health) {
   if (!expiry.empty()) health.warnings.push_back("node " + id + ": " + expiry);
 }
 
+// Returns the Raft address of the voter `to` if `from` does not hear that voter although it has had
+// time to connect. Returns "" otherwise.
+std::string unheard_address(const Probe& from, const Probe& to) {
+  constexpr std::int64_t seconds_to_connect = 10;
+  if (field(from.status, "member") != "true") return {};
+  const json::value* const voter = find_member(from.cluster, field(to.status, "id"));
+  if (voter == nullptr || !is_voter(*voter) || field(*voter, "health") != "silent") return {};
+  const auto uptime = from.status.at("uptime_seconds").to_number<std::int64_t>();
+  return uptime < seconds_to_connect ? "" : field(*voter, "raft");
+}
+
+// Warns of each pair of voters that both answer kvctl, but do not hear each other. The leader may
+// hear both, so its view does not show this.
+void warn_of_cut_links(const std::vector<Probe>& probes, Health& health) {
+  std::set<std::string> warnings;  // Several URLs may lead to one node.
+  for (const Probe& one : probes) {
+    for (const Probe& other : probes) {
+      if (field(one.status, "id") >= field(other.status, "id")) continue;
+      const Row addresses{unheard_address(other, one), unheard_address(one, other)};
+      if (addresses[0].empty() || addresses[1].empty()) continue;
+      warnings.insert("the voters " + field(one.status, "id") + " and " +
+                      field(other.status, "id") +
+                      " cannot reach each other, so an election may fail; check the network and "
+                      "the firewall between " +
+                      boost::algorithm::join(addresses, " and "));
+    }
+  }
+  health.warnings.insert(health.warnings.end(), warnings.begin(), warnings.end());
+}
+
 // Returns the ids of the members to which the leader has failed to send a snapshot. Only the leader
 // reports this, so its report is used even if it fails its readiness check (say, on a full disk).
 std::set<std::string> failed_snapshots(const std::vector<Probe>& probes) {
@@ -177,6 +209,9 @@ void judge_member(const json::value& member, bool lacks_snapshot, std::vector<Pr
 
 Health judge(std::vector<Probe> probes) {
   Health health;
+  if (std::ranges::all_of(probes, [](const Probe& each) { return each.problem == is_foreign; })) {
+    health.failure = Exit::refused;
+  }
   const Probe best = *std::ranges::max_element(probes, {}, knowledge_of);
   if (!best.status.is_null()) {
     for (Probe& each : probes) {
@@ -187,6 +222,7 @@ Health judge(std::vector<Probe> probes) {
     }
     const std::string leader = field(best.status, "leader");
     if (leader == "0") health.problems.emplace_back("there is no leader");
+    warn_of_cut_links(probes, health);
     const std::set<std::string> stuck = failed_snapshots(probes);
     for (const json::value& member : best.cluster.at("members").as_array()) {
       judge_member(member, stuck.contains(field(member, "id")), probes, health);
@@ -247,7 +283,7 @@ Exit show_status(Cache& cache, const Arguments& arguments) {
   } else {
     print_health(health);
   }
-  return health.problems.empty() ? Exit::success : Exit::unhealthy;
+  return health.problems.empty() ? Exit::success : health.failure;
 }
 
 }  // namespace kvctl

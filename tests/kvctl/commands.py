@@ -339,6 +339,7 @@ def members_come_and_go(kvctl: Kvctl, cluster: Cluster) -> None:
     kvctl.fails(1, "node 4 is not a voter", f"members replace 4 {five_words}")
     same(kvctl.json(f"members add {four_words}"), [{"added": 4}])
     wait_voters(cluster.nodes[:4], PATIENCE)
+    kvctl.fails(2, "of the voter 4", f"members replace 1 {four_words}")
     removes(4, f"members replace 4 {five_words}", b"replaced node 4 with node 5\n")
     wait_voters([*cluster.nodes[:3], five], PATIENCE)
     removes(5, "members remove 5", b"removed node 5\n")

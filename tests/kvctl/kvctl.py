@@ -16,6 +16,8 @@ from rig.checks import PATIENCE, expect
 from rig.ports import HOST
 from rig.process import Process
 
+VERSION = b"HTTP/1.0 200 OK\r\n\r\nkvserver 0.1.0\n"
+
 
 def same(actual: object, expected: object) -> None:
     expect(actual == expected, f"{actual!r:.900} instead of {expected!r:.900}")
@@ -77,15 +79,17 @@ class Kvctl:
 
 @contextlib.contextmanager
 def fake_node(answer: bytes, stalls: bool = False) -> Iterator[str]:
-    """Sends these bytes for one request, and hangs up unless it stalls. Yields kvctl's flags."""
+    """Sends these bytes, and hangs up unless it stalls. Yields kvctl's flags."""
     has_ended = threading.Event()
 
     def serve() -> None:
-        with listener.accept()[0] as connection:
-            connection.recv(65536)
-            connection.sendall(answer)
-            if stalls:
-                has_ended.wait()
+        with contextlib.suppress(OSError):
+            while True:
+                with listener.accept()[0] as connection:
+                    is_version = connection.recv(65536).startswith(b"GET /version")
+                    connection.sendall(VERSION if is_version else answer)
+                    if stalls and not is_version:
+                        has_ended.wait()
 
     with socket.create_server((HOST, 0)) as listener:
         threading.Thread(target=serve, daemon=True).start()
@@ -93,3 +97,4 @@ def fake_node(answer: bytes, stalls: bool = False) -> Iterator[str]:
             yield f"--urls=http://{HOST}:{listener.getsockname()[1]} --patience=0 --timeout=4m"
         finally:
             has_ended.set()
+            listener.shutdown(socket.SHUT_RDWR)
