@@ -433,8 +433,9 @@ class App {
     const std::string why =
         error.detail.empty() ? std::string(raft::message(error.code)) : error.detail;
     const int code = joining_->exit_code_for(error.code);
-    shutdown_.fail(code, why + joining_->advice(error) +
-                             advice(code, why, /*is_refused=*/error.code == raft::Errc::id_taken));
+    shutdown_.fail(code, why +
+                             advice(code, why, /*is_refused=*/error.code == raft::Errc::id_taken) +
+                             joining_->advice(error));
   }
 
   // For a node that ends because its files are damaged, or are not those of its member.
@@ -443,7 +444,9 @@ class App {
     const bool is_damaged = code == exit_code::storage || code == exit_code::data_missing;
     const bool has_files = !options_.dev && content_of(options_.data) == FolderContent::data;
     if (!has_files || !(is_damaged || is_refused)) return {};
-    return replacement_advice(launch_.words, options_.node);
+    FailedNode node{launch_.words, {}, joining_ && joining_->is_founding(), is_refused};
+    if (group_ != nullptr) node.membership = group_->status().membership.membership;
+    return replacement_advice(options_, node);
   }
 
   int end(const Failure& failure) {

@@ -172,6 +172,8 @@ asio::awaitable<raft::Result<JoinTarget>> find_cluster(Contacts contacts, raft::
                                                        const raft::LogWriter& log) {
   const auto until = Clock::now() + timeout;
   asio::steady_timer pause(co_await asio::this_coro::executor);
+  // Nodes that start together wait a moment for the first one, which is no reason to warn.
+  const auto warn_from = Clock::now() + told_every;
   Clock::time_point tell_again;
   for (std::string told;;) {
     auto target = co_await ask_each(contacts, until);
@@ -180,7 +182,8 @@ asio::awaitable<raft::Result<JoinTarget>> find_cluster(Contacts contacts, raft::
     if (target || Clock::now() + pause_between_rounds >= until) co_return target;
     const std::string& reasons = target.error().detail;
     if (reasons != told || Clock::now() >= tell_again) {
-      log.warning("cannot join yet, retrying: " + reasons);
+      const std::string line = "cannot join yet, retrying: " + reasons;
+      Clock::now() < warn_from ? log.info(line) : log.warning(line);
       told = reasons;
       tell_again = Clock::now() + told_every;
     }

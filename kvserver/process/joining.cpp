@@ -320,7 +320,6 @@ int Joining::exit_code_for(raft::Errc error) const {
 std::string Joining::advice(const raft::Error& failure) const {
   const raft::Errc error = failure.code;
   if (error == raft::Errc::id_taken) {
-    const std::string scheme = options_.tls ? "https://" : "http://";
     const std::string node = raft::to_string(options_.node);
     // Advise removing the member that holds this node's id. If this node is configured to
     // bootstrap, also advise --join. Without it, the node could create a second cluster after the
@@ -331,9 +330,8 @@ std::string Joining::advice(const raft::Error& failure) const {
     const std::string flag = options_.bootstrap      ? "replace --bootstrap by --join=HOST:PORT"
                              : options_.join.empty() ? "add --join=HOST:PORT"
                                                      : "add HOST:PORT to --join";
-    return "; to give the id to this directory, remove that member first: kvctl members remove " +
-           node + ", or curl -X DELETE " + scheme + where + "/v1/cluster/members/" + node +
-           (lacks_join ? ", and " + flag + ", with the --http address of a running member" : "");
+    return "; or remove that member with kvctl members remove " + node + " --urls=" + where +
+           (lacks_join ? ", " + flag : "") + ", and start this node again";
   }
   if (error == raft::Errc::conflict && options_.bootstrap) {
     return std::string("; in place of --bootstrap, give this node ") + join_flag;

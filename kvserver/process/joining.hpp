@@ -54,6 +54,8 @@ class Joining {
   /// Returns true if `error` stopped the bootstrap because a peer already belongs to a cluster, and
   /// --join is set. reconsider() then joins that cluster.
   bool joins_after(const raft::Error& error);
+  /// Whether this start has found no cluster to join, and has begun a bootstrap with --members.
+  bool is_founding() const { return is_founding_; }
 
   /// The exit code for an error that has ended the group.
   int exit_code_for(raft::Errc error) const;

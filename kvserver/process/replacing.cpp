@@ -152,17 +152,22 @@ Failure remove_from_cluster(const Options& options, Contacts& contacts, raft::Cl
   }
 }
 
-// Appends the other members' HTTP addresses to `addresses`, using the last membership that can be
-// read from the log.
+// Appends the other members' HTTP addresses to `addresses`.
+void add_members(const raft::Membership& membership, raft::NodeId self,
+                 std::vector<raft::Address>& addresses) {
+  for (const raft::Member& member : membership.members) {
+    const auto address = raft::parse_address(member.attributes);
+    if (member.id == self || !address || std::ranges::count(addresses, *address) != 0) continue;
+    addresses.push_back(*address);
+  }
+}
+
+// Does so for the last membership that can be read from the log.
 void add_members(const raft::Inspection& found, raft::NodeId self,
                  std::vector<raft::Address>& addresses) {
   for (const auto& [id, group] : found.groups) {
     if (group.memberships.empty()) continue;
-    for (const raft::Member& member : group.memberships.back().membership->members) {
-      const auto address = raft::parse_address(member.attributes);
-      if (member.id == self || !address || std::ranges::count(addresses, *address) != 0) continue;
-      addresses.push_back(*address);
-    }
+    add_members(*group.memberships.back().membership, self, addresses);
   }
 }
 
@@ -199,6 +204,52 @@ std::string quoted_for_shell(const std::string& word) {
            std::string_view("-_=/.,:@+%").find(static_cast<char>(byte)) != std::string_view::npos;
   });
   return is_plain ? word : "'" + boost::replace_all_copy(word, "'", "'\\''") + "'";
+}
+
+// Whether a replacement with the node's own flags would know the HTTP address of another member.
+// Returns nothing if that depends on a log that the node still holds open, but could not load.
+std::optional<bool> knows_member(const Options& options, const FailedNode& node) {
+  if (!options.join.empty() && !node.is_founding) return true;
+  std::vector<raft::Address> addresses;
+  std::vector<std::string> folders = replaced_folders(options.data);
+  if (node.membership) {
+    add_members(*node.membership, options.node, addresses);
+  } else if (!node.is_founding) {
+    folders.push_back(options.data);
+  }
+  for (const std::string& folder : folders) {
+    if (!addresses.empty()) break;
+    const auto found = raft::inspect(folder, raft::MachineKind::is_durable);
+    if (!found && found.code() == raft::Errc::busy) return std::nullopt;
+    if (found) add_members(*found, options.node, addresses);
+  }
+  return !addresses.empty();
+}
+
+// Appends --NAME=VALUE, which also overrides the configuration file and the environment. Removes an
+// earlier use of that flag, since none may occur twice.
+void set_flag(std::vector<std::string>& words, const std::string& name, const std::string& value) {
+  const auto given = std::ranges::find_if(words, [&](const std::string& word) {
+    const std::string flag = word.substr(0, word.find('='));
+    return flag == "--" + name || flag == "-" + name;
+  });
+  if (given != words.end()) {
+    const bool is_value_next = given + 1 != words.end() && !given[1].starts_with('-');
+    words.erase(given, given + (is_value_next ? 2 : 1));
+  }
+  words.push_back("--" + name + "=" + value);
+}
+
+std::vector<std::string> completed(std::vector<std::string> words, const Options& options,
+                                   bool needs_join) {
+  if (!options.token_file.empty() && options.join_token_file.empty()) {
+    set_flag(words, "join-token-file", options.token_file);
+  }
+  if (!needs_join) return words;
+  if (options.bootstrap) set_flag(words, "bootstrap", "false");
+  if (options.bootstrap && !options.restore.empty()) set_flag(words, "restore", "");
+  set_flag(words, "join", "HOST:PORT");
+  return words;
 }
 
 }  // namespace
@@ -285,16 +336,32 @@ Failure prepare_replacement(Options& options, Contacts& contacts, const raft::Lo
   return {};
 }
 
-std::string replacement_advice(const std::vector<std::string>& words, raft::NodeId node) {
-  std::string text =
-      "; while the other members have a majority, one command replaces this node under its id and "
-      "keeps its files: ";
+std::string replacement_advice(const Options& options, const FailedNode& node) {
+  const std::optional<bool> knows = knows_member(options, node);
+  const bool needs_join = !knows.value_or(true);
+  const std::vector<std::string> words = completed(node.words, options, needs_join);
+  std::string text;
+  // A replacement refuses the directory of another cluster.
+  if (node.is_refused && node.membership && node.membership->members.size() == 1) {
+    text =
+        "; this node has created a second cluster; to keep it, as after a recovery, stop the nodes "
+        "of the old one; to return to the old one, first move the files out of " +
+        options.data;
+  }
+  text +=
+      "; while the other members have a majority, one command replaces this node and keeps its "
+      "files: ";
   if (std::getenv("NOTIFY_SOCKET") != nullptr) {
-    text += "systemctl start kvserver-replace@" + raft::to_string(node) + ", or by hand: ";
+    // The unit has only the settings of the configuration file.
+    text += "systemctl start kvserver-replace@" + raft::to_string(options.node) +
+            (words == node.words ? "" : " (once its configuration has the following flags)") +
+            ", or by hand, as the owner of the data: ";
   }
   for (std::size_t at = 0; at < words.size(); ++at) {
     text += at == 0 ? quoted_for_shell(words[at]) + " replace" : " " + quoted_for_shell(words[at]);
   }
+  if (!knows.has_value()) text += "; add --join=HOST:PORT if the log is unreadable";
+  if (!knows.value_or(false)) text += "; HOST:PORT is the --http address of a running member";
   return text;
 }
 

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include <libraft/log_writer.hpp>
+#include <libraft/membership.hpp>
 #include "kvserver/process/data_folder.hpp"
 #include "kvserver/process/find_cluster.hpp"
 #include "kvserver/process/options.hpp"
@@ -21,8 +22,16 @@ Failure prepare_replacement(Options& options, Contacts& contacts, const raft::Lo
 /// Returns the subfolders of `data` into which `kvserver replace` moved old files, newest first.
 std::vector<std::string> replaced_folders(const std::string& data);
 
-/// Returns text that suggests the `kvserver replace` command, for the exit message of a node whose
-/// files are unusable. `words` are the program's name and the flags that the node was started with.
-std::string replacement_advice(const std::vector<std::string>& words, raft::NodeId node);
+/// A node that exits because its files are unusable.
+struct FailedNode {
+  std::vector<std::string> words;    ///< The program's name, and the flags on its command line.
+  raft::MembershipPtr membership{};  ///< Null if its group has not started.
+  bool is_founding = false;          ///< Its --join addresses have led to no cluster.
+  bool is_refused = false;           ///< A cluster knows its id with other files.
+};
+
+/// Returns text that suggests the `kvserver replace` command, for that node's exit message. The
+/// command has the node's flags, and those that a replacement needs in addition.
+std::string replacement_advice(const Options& options, const FailedNode& node);
 
 }  // namespace kv

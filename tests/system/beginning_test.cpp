@@ -140,10 +140,10 @@ TEST_CASE("a founder that lost its disk does not found a second cluster", "[syst
   const std::string advice = line_with(" error ", cluster.log(1));
   INFO(advice);
   CHECK(advice.find("node 1 is a member with another data directory") != std::string::npos);
-  CHECK(advice.find("curl -X DELETE") != std::string::npos);
+  CHECK(advice.find("kvctl members remove 1") != std::string::npos);
   const std::string founding = line_with("created group", cluster.log(1));
   CHECK(founding.find(" in " + cluster.data(1).native()) != std::string::npos);
-  CHECK(founding.find(" warning ") != std::string::npos);
+  CHECK(founding.find(" info ") != std::string::npos);
 }
 
 TEST_CASE("a joining node that dies at any step joins when it is started again",

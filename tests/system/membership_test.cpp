@@ -109,11 +109,12 @@ TEST_CASE("a wiped node is refused until it was removed", "[DU-07][bug-43][syste
 
   cluster.start_new(wiped, "--join=" + cluster.http(other));
   REQUIRE(cluster.wait_end(wiped) == Ended{identity_refused, 0});
-  const std::string advice = "/v1/cluster/members/" + std::to_string(wiped);
+  const std::string advice = "kvctl members remove " + std::to_string(wiped);
+  const std::string member = "/v1/cluster/members/" + std::to_string(wiped);
   REQUIRE(cluster.log(wiped).find(advice) != std::string::npos);
 
   wait_for("the old member is removed",
-           [&] { return has_status(cluster.client(other).erase(advice), {204}, {409}); });
+           [&] { return has_status(cluster.client(other).erase(member), {204}, {409}); });
   cluster.forget_data(wiped);
   cluster.start_new(wiped, "--join=" + cluster.http(other));
   cluster.wait_voter(wiped);

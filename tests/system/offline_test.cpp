@@ -54,6 +54,7 @@ TEST_CASE("one node of three goes on in a new cluster", "[system][offline]") {
   CHECK(mentions(asked, "acknowledged are lost"));
   CHECK(run_on(cluster, 3, "recover", {"--keep=2", "--yes"}).ended == Ended{78, 0});
   const Run recovered = run_on(cluster, 3, "recover", {"--keep=3", "--yes"});
+  CHECK(mentions(recovered, "created cluster"));
   INFO(recovered.log);
   REQUIRE(recovered.ended == Ended{0, 0});
 

@@ -15,14 +15,14 @@ namespace {
 
 namespace fs = std::filesystem;
 
-/// The command with which the node's last message ends.
+/// The command that the node's last message advises.
 std::string advised_command(const Cluster& cluster, int id) {
   const std::string log = cluster.log(id);
   const std::string lead = "and keeps its files: ";
   const std::size_t at = log.rfind(lead);
   INFO(log);
   REQUIRE(at != std::string::npos);
-  return log.substr(at + lead.size(), log.find('\n', at) - at - lead.size());
+  return log.substr(at + lead.size(), log.find_first_of(";\n", at) - at - lead.size());
 }
 
 /// As an operator pastes it, in the folder where the nodes run.

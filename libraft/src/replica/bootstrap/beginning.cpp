@@ -265,11 +265,12 @@ std::string Beginning::waiting_for() const {
 
 void Beginning::tell_waiting() {
   const Instant now = ports_.driver.now();
+  if (warn_from_ == never) warn_from_ = now + wait_log_interval;
   if (!is_outside() || now < start_.log_wait_at) return;
   const std::string what = waiting_for();
   if (what.empty()) return;
   start_.log_wait_at = now + wait_log_interval;
-  RAFT_LOG(ports_.log, warning, "waiting for " + what);
+  ports_.log.write(now < warn_from_ ? LogLevel::info : LogLevel::warning, "waiting for " + what);
 }
 
 }  // namespace raft::replica

@@ -75,7 +75,8 @@ class Beginning {
   std::variant<Waiting, Joiner, Founded, Started> state_;
   Bootstrap bootstrap_;
   MemberSearch search_;
-  NodeId leader_;  ///< As of the last tick.
+  NodeId leader_;              ///< As of the last tick.
+  Instant warn_from_ = never;  ///< Every first start waits briefly, which is no reason to warn.
 };
 
 }  // namespace raft::replica

@@ -203,7 +203,7 @@ Result<RecoveredLog> Bootstrap::found(const Gathering& founders) {
     identity.cluster = cluster;
   });
   if (!named) return named.error();
-  RAFT_LOG(ports_.log, warning,
+  RAFT_LOG(ports_.log, info,
            "created group " + to_string(options_.group) +
                (is_first ? " of the new cluster " : " of cluster ") + to_string(cluster) + " in " +
                start_.home.folder + ", with the members " + list_of(members) +

@@ -297,8 +297,10 @@ void ControlLinks::closed(Connection& connection, const Ending& ending) {
   (was_linked ? peer.link : peer.handshake) = nullptr;
   peer.last_error = ending.text;
   const std::string kind = ending.kind() + connection.remote_host();
-  // Of two connections that crossed, one serves.
-  if (!peer.link) log_failure(id, peer, was_linked ? "lost" : "no connection with", kind);
+  // Of two connections that crossed, one serves. Its handshake may not have ended here yet.
+  if (!peer.link && !peer.handshake) {
+    log_failure(id, peer, was_linked ? "lost" : "no connection with", kind);
+  }
   const std::string& reached = was_linked ? connection.peer()->address : peer.dialled;
   const std::string address = peer.is_named() ? peer.named_address(reached) : reached;
   if (!peer.is_named()) {
