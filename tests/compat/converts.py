@@ -259,7 +259,7 @@ def offline(subject):
     code, said = subject.offline("inspect")
     expect(code == 0 and "nothing is wrong" in said, said)
     if first:
-        expect(f"entries {first} to {last}" in said and "release aa8bf2e" in said, said)
+        expect(f"entries {first} to {last}" in said and "written by release aa8bf2e" in said, said)
     expect(subject.offline("recover", f"--keep={number}")[0] == 2, "recover did not ask")
     expect(files_of(subject.data) == subject.old_files, "inspect has changed files")
     for lost in ([], ["identity"]):
