@@ -119,8 +119,9 @@ void Caretaker::tell_space(const raft::Status& status) {
     case SpaceWatch::News::recovered:
       return log_.info("this node can write again");
     case SpaceWatch::News::short_of_space:
-      return log_.warning("this node cannot write, or soon will not: " + status.shortage->detail +
-                          "; free some space or raise the limit, and this node resumes by itself");
+      return log_.warning(
+          "this node cannot write, or soon will not: " + status.shortage->detail +
+          "; free disk space (or file descriptors), and this node resumes by itself");
   }
 }
 
