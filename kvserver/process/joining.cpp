@@ -31,7 +31,7 @@ std::string ways_to_begin(const Options& options) {
   const std::string found = options.members.empty()
                                 ? "add --bootstrap or --members"
                                 : "list node " + raft::to_string(options.node) + " in --members";
-  return "To found a new cluster, " + found + "; to join one, add " + join_flag;
+  return "To create a new cluster, " + found + "; to join one, add " + join_flag;
 }
 
 bool shows_cluster(const raft::Result<JoinTarget>& answer) {
@@ -98,7 +98,7 @@ asio::awaitable<std::optional<raft::Founding>> Joining::decide() {
   if (options_.bootstrap && !replaced_folders(options_.data).empty()) {
     shutdown_.fail(exit_code::usage,
                    data_ +
-                       " is being replaced, so --bootstrap would found a second cluster; repeat "
+                       " is being replaced, so --bootstrap would create a second cluster; repeat "
                        "`kvserver replace`, or delete its folders replaced-*");
     co_return std::nullopt;
   }
@@ -141,7 +141,7 @@ asio::awaitable<std::optional<raft::Founding>> Joining::reconsider() {
     if (shows_cluster(target) && !node_.identity().cluster) has_met_cluster_ = true;
   }
   if (shutdown_.has_begun()) co_return std::nullopt;
-  log_.warning("a cluster exists already, so this node joins it instead of founding one");
+  log_.warning("a cluster exists already, so this node joins it instead of creating one");
   co_await node_.async_stop_group({}, raft::Duration{0}, asio::as_tuple(asio::deferred));
   is_founding_ = false;
   if (shutdown_.has_begun()) co_return std::nullopt;
@@ -299,7 +299,9 @@ asio::awaitable<std::optional<raft::Founding>> Joining::join() {
   auto target = co_await find_cluster(contacts_, options_.join_timeout, log_);
   if (shutdown_.has_begun()) co_return std::nullopt;
   if (!target) {
-    shutdown_.fail(exit_code::unreachable, "nobody to join answers: " + target.error().detail);
+    shutdown_.fail(exit_code::unreachable,
+                   "cannot join a cluster: " + target.error().detail +
+                       "; check that --join has the --http address of a running member");
     co_return std::nullopt;
   }
   raft::Founding founding;
@@ -323,7 +325,6 @@ int Joining::exit_code_for(raft::Errc error) const {
 std::string Joining::advice(const raft::Error& failure) const {
   const raft::Errc error = failure.code;
   if (error == raft::Errc::id_taken) {
-    const std::string scheme = options_.tls ? "https://" : "http://";
     const std::string node = raft::to_string(options_.node);
     // Advise removing the member that holds this node's id. If this node is configured to
     // bootstrap, also advise --join. Without it, the node could create a second cluster after the
@@ -334,9 +335,8 @@ std::string Joining::advice(const raft::Error& failure) const {
     const std::string flag = options_.bootstrap      ? "replace --bootstrap by --join=HOST:PORT"
                              : options_.join.empty() ? "add --join=HOST:PORT"
                                                      : "add HOST:PORT to --join";
-    return "; to give the id to this directory, remove that member first: kvctl members remove " +
-           node + ", or curl -X DELETE " + scheme + where + "/v1/cluster/members/" + node +
-           (lacks_join ? ", and " + flag + ", with the --http address of a running member" : "");
+    return "; or remove that member with kvctl members remove " + node + " --urls=" + where +
+           (lacks_join ? ", " + flag : "") + ", and start this node again";
   }
   if (error == raft::Errc::conflict && options_.bootstrap) {
     return std::string("; in place of --bootstrap, give this node ") + join_flag;

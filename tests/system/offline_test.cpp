@@ -54,6 +54,7 @@ TEST_CASE("one node of three goes on in a new cluster", "[system][offline]") {
   CHECK(mentions(asked, "acknowledged are lost"));
   CHECK(run_on(cluster, 3, "recover", {"--keep=2", "--yes"}).ended == Ended{78, 0});
   const Run recovered = run_on(cluster, 3, "recover", {"--keep=3", "--yes"});
+  CHECK(mentions(recovered, "created cluster"));
   INFO(recovered.log);
   REQUIRE(recovered.ended == Ended{0, 0});
 
@@ -95,7 +96,7 @@ TEST_CASE("inspect and recover examine the keys on disk", "[system][offline]") {
     INFO(inspected.log);
     CHECK(inspected.ended == Ended{74, 0});
     CHECK(mentions(inspected, finding));
-    CHECK_FALSE(mentions(run_on(cluster, 1, "recover", {"--keep=1", "--yes"}), "founded cluster"));
+    CHECK_FALSE(mentions(run_on(cluster, 1, "recover", {"--keep=1", "--yes"}), "created cluster"));
   };
   const auto take_earlier = [&](const std::string& name) {
     fs::remove_all(cluster.data(1) / name);
