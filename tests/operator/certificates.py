@@ -284,7 +284,7 @@ def test_clients_may_get_a_certificate_of_another_ca(one: Node) -> None:
                          ((*own[one][:2], *public), "(--tls-ca)"),
                          (("--join-ca=public/ca.pem",), "--join-ca needs")):
         expect_in(output_of(one, "--check-config", "--node=1", *flags, code=2), error)
-    wait_logged(one.start("--bootstrap", *own[one], *public), "certificate for clients ends in")
+    wait_logged(one.start("--bootstrap", *own[one], *public), "certificate for clients expires in")
     join = *own[two], *public, f"--join={one.http}"
     expect(two.exit_code_of_start(*join, "--join-timeout=1s") == 69, "an unknown CA is trusted")
     # This name of the same host is not in the certificate.
