@@ -2,7 +2,7 @@
 #pragma once
 
 #include <libraft/state_machine.hpp>
-#include <set>
+#include <map>
 
 #include "store.hpp"
 
@@ -17,12 +17,12 @@ struct Machine final : raft::MemoryMachine {
   std::string save() const override { return store.dump(); }
   void load(const std::string& saved) override { store.load(saved); }
   std::unique_ptr<raft::SnapshotReader> capture_for_digest() override {
-    std::istringstream dump(store.dump());
-    std::set<std::string> lines;
-    for (std::string line; std::getline(dump, line);) lines.insert(line);
-    std::string sorted;
-    for (const std::string& line : lines) sorted += line + '\n';
-    return raft::snapshot_of(sorted);
+    // This reads the data itself, so that a field which the dump loses makes the digests differ.
+    std::ostringstream sorted;
+    for (const auto& [key, item] : std::map(store.items.begin(), store.items.end())) {
+      sorted << key << ' ' << item.value << ' ' << item.end << '\n';
+    }
+    return raft::snapshot_of(sorted.str());
   }
 
   Store store;
