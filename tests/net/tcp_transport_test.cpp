@@ -149,6 +149,31 @@ TEST_CASE("a peer that is back within a moment is said to be", "[net]") {
   }
 }
 
+// Catches: a warning at a healthy start, when the peer drops one of two crossed connections.
+TEST_CASE("dials that cross are not logged as a failure", "[net]") {
+  // The nodes take turns at these paces, which varies the order of the two handshakes.
+  const int steps1 = GENERATE(1, 2, 3, 20);
+  const int steps2 = GENERATE(1, 2, 3, 20);
+  asio::io_context context1;
+  asio::io_context context2;
+  net::TcpOptions patient;
+  patient.connect_timeout = patient.handshake_timeout = patient.proof_timeout = 1min;
+  TcpNode node1(context1, one, patient);
+  TcpNode node2(context2, two, patient);
+  node1.transport.set_peers({{two, node2.address()}});
+  node2.transport.set_peers({{one, node1.address()}});
+  const auto until = std::chrono::steady_clock::now() + 1min;
+  for (std::size_t handled = 1;
+       handled != 0 || !node1.transport.is_connected(two) || !node2.transport.is_connected(one);) {
+    REQUIRE(std::chrono::steady_clock::now() < until);
+    handled = 0;
+    for (int step = 0; step < steps1; ++step) handled += context1.run_one_for(100us);
+    for (int step = 0; step < steps2; ++step) handled += context2.run_one_for(100us);
+  }
+  CAPTURE(steps1, steps2, node1.lines, node2.lines);
+  CHECK_FALSE((node1.logged("lost node") || node2.logged("lost node")));
+}
+
 // Catches: counters that stand still, which hide a chatty or a mute connection.
 TEST_CASE("status counts the bytes of both directions", "[net]") {
   asio::io_context context;
