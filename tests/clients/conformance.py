@@ -209,7 +209,7 @@ def interim_replies_are_skipped(client: Client) -> None:
 
 
 def a_reply_that_is_cut_is_no_value(client: Client) -> None:
-    start = b'HTTP/1.1 200 OK\r\nServer: kvserver\r\nETag: "1"\r\n'
+    start = b'HTTP/1.1 200 OK\r\nX-Raft-Node: 1\r\nETag: "1"\r\n'
     whole = start + b"Content-Length: 2\r\n\r\nok"
     with Front(client.node, lambda exchange: exchange.wfile.write(reply)) as front:
         client.open(front.url, patience=0, timeout=PATIENCE)

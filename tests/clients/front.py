@@ -62,7 +62,7 @@ class Exchange(http.server.BaseHTTPRequestHandler):
 
     def answer(self, status: int, body: bytes, keep_alive: bool = False) -> None:
         """Answers in place of the node."""
-        head = f"HTTP/1.1 {status} Made up\r\nContent-Length: {len(body)}\r\n"
+        head = f"HTTP/1.1 {status} Made up\r\nX-Raft-Node: 1\r\nContent-Length: {len(body)}\r\n"
         head += 'ETag: "1"\r\nX-Raft-Index: 1\r\n' + ("" if keep_alive else "Connection: close\r\n")
         self.close_connection = not keep_alive
         self.wfile.write(head.encode() + b"\r\n" + body)

@@ -170,7 +170,9 @@ def a_watch_outlasts_an_outage(client: Client) -> None:
     outage_ends = []
 
     def serve(exchange: Exchange) -> None:
-        if not outage_ends:
+        if exchange.path.startswith("/version"):  # kvctl asks this before it watches.
+            exchange.relay()
+        elif not outage_ends:
             exchange.relay(cut_after=b"second")
             outage_ends.append(time.monotonic() + 11)  # Longer than the default patience.
         elif time.monotonic() < outage_ends[0]:
@@ -182,8 +184,12 @@ def a_watch_outlasts_an_outage(client: Client) -> None:
         client.open(front.url, patience=None, timeout=PATIENCE)
         same([event[1] for event in groups(client("watch", b"", indexes[0], 2), 4)], indexes)
     steps = [lambda exchange: exchange.relay(cut_after=b"second")]
-    with Front(client.node, lambda each: (steps.pop() if steps else Exchange.bad_gateway)(each)) \
-            as front:
+
+    def fail_for_good(exchange: Exchange) -> None:
+        is_first_watch = steps and not exchange.path.startswith("/version")
+        (steps.pop() if is_first_watch else Exchange.bad_gateway)(exchange)
+
+    with Front(client.node, fail_for_good) as front:
         client.open(front.url, patience=0.5, timeout=PATIENCE)
         fails(client("watch", b"", indexes[0], 2), 502, None, "no")
 
