@@ -212,7 +212,7 @@ TEST_CASE("founding or joining again is ignored with a word", "[system][start]")
   cluster.start_again(1, again);
   cluster.wait_ready(1);
   CHECK(cluster.client(1).get("/v1/kv/kept").body == "x");
-  cluster.wait_logged(1, "neither creates nor joins a cluster");
+  cluster.wait_logged(1, again == "--bootstrap" ? "neither creates nor joins" : "is ignored");
 }
 
 TEST_CASE("help and version are printed and end with exit code 0", "[system][start]") {
