@@ -2,6 +2,8 @@
 #include <algorithm>
 #include <atomic>
 #include <chrono>
+#include <fstream>
+#include <future>
 #include <memory>
 #include <string>
 
@@ -93,6 +95,19 @@ TEST_CASE("the pool ends with the last map, and begins with the next", "[storage
   Map next;
   next.add_tables(8);
   next.await_merge();
+}
+
+// Operators and tests/overload tell compactions from requests by the name of the thread.
+TEST_CASE("the threads have the name of RocksDB's compaction threads", "[storage][rocks][pool]") {
+  std::promise<std::string> name;
+  const auto tell = [](void* argument) {
+    std::string own;
+    std::ifstream("/proc/thread-self/comm") >> own;
+    static_cast<std::promise<std::string>*>(argument)->set_value(own);
+  };
+  CompactionPool pool(1);
+  pool.submit({.run = tell, .argument = &name});
+  CHECK(name.get_future().get() == "rocksdb:low");
 }
 
 // Would catch a map that waits for its turn only to cancel its job, or that takes another's job.

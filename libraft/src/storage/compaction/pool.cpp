@@ -1,5 +1,7 @@
 #include "storage/compaction/pool.hpp"
 
+#include <pthread.h>
+
 #include <cstddef>
 
 namespace raft::storage {
@@ -18,6 +20,7 @@ CompactionPool::CompactionPool(int threads) {
   try {
     for (int started = 0; started < threads; ++started) {
       threads_.emplace_back([this] {
+        ::pthread_setname_np(::pthread_self(), "rocksdb:low");  // As RocksDB names its own.
         while (const std::optional<Job> job = await_job()) job->run(job->argument);
       });
     }
