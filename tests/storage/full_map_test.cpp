@@ -29,7 +29,10 @@ struct SmallDisk final : rocksdb::FileSystemWrapper {
         : FSWritableFileOwnerWrapper(std::move(file)), disk(on) {}
     IOStatus Append(const rocksdb::Slice& data, const IOOptions& options,
                     IODebugContext* context) override {
-      if (disk.free() < data.size()) return IOStatus::NoSpace("No space left on device");
+      const bool is_taken = disk.written > disk.full_once_after;
+      if (is_taken) disk.full_once_after = UINT64_MAX;
+      if (is_taken || disk.free() < data.size())
+        return IOStatus::NoSpace("No space left on device");
       disk.written += data.size();
       return target()->Append(data, options, context);
     }
@@ -65,24 +68,30 @@ struct SmallDisk final : rocksdb::FileSystemWrapper {
   TemporaryFolder folder;
   std::atomic<std::uint64_t> size{std::uint64_t{1} << 40};
   std::atomic<std::uint64_t> written{0};
+  std::atomic<std::uint64_t> full_once_after{UINT64_MAX};  ///< Compared with `written`.
 };
 
-/// Has 750 MiB in level 2 and 250 MiB in level 1. Both levels span all keys.
+/// Has 750 MiB in one level and 250 MiB in the level above it. Both levels span all keys.
 struct FilledMap {
   FilledMap() {
     set("disable_auto_compactions", "true");
     set("target_file_size_base", std::to_string(64 * mib));
     set("max_bytes_for_level_base", std::to_string(256 * mib));
-    for (const int level : {2, 1}) {
+    for (const int level : {upper_level() + 1, upper_level()}) {
       for (std::uint64_t key = 0; key < key_count; ++key) {
         map->select(std::to_string(key_count + key));
-        if ((key % 4 == 0) == (level == 1)) map->put(Bytes(mib / 2, 'x'));
+        if ((key % 4 == 0) == (level == upper_level())) map->put(Bytes(mib / 2, 'x'));
       }
       commit();
       merge_into(level);
     }
   }
 
+  /// From 8.4 on, RocksDB fills the last levels first.
+  int upper_level() const {
+    const rocksdb::Options options = (*database)->GetOptions();
+    return options.level_compaction_dynamic_level_bytes ? options.num_levels - 2 : 1;
+  }
   void set(const std::string& name, const std::string& value) const {
     REQUIRE((*database)->SetOptions({{name, value}}).ok());
   }
@@ -125,8 +134,8 @@ struct FilledMap {
 TEST_CASE("deleting keys frees space on a full disk", "[storage][rocks][shortage]") {
   FilledMap filled;
   filled.erase_a_fifth();
-  const bool has_tombstones_in_level_1 = GENERATE(false, true);
-  if (has_tombstones_in_level_1) filled.merge_into(1);
+  const bool has_merged_tombstones = GENERATE(false, true);
+  if (has_merged_tombstones) filled.merge_into(filled.upper_level());
   filled.disk->size = filled.disk->used() + 150 * mib;
   filled.check_space_returns();
   test_support::wait_until(
@@ -143,6 +152,24 @@ TEST_CASE("deleting keys frees space after a compaction has failed", "[storage][
     return (*filled.database)->GetIntProperty("rocksdb.background-errors", &errors) && errors > 0;
   });
   filled.check_space_returns();
+}
+
+// An automatic compaction can take the room that a step needs.
+TEST_CASE("a rewrite goes on after one step has found no room", "[storage][rocks][shortage]") {
+  FilledMap filled;
+  filled.erase_a_fifth();
+  filled.disk->full_once_after = filled.disk->written + 500 * mib;
+  filled.check_space_returns();
+  CHECK(filled.disk->full_once_after == UINT64_MAX);
+}
+
+TEST_CASE("a rewrite that frees nothing ends", "[storage][rocks][shortage]") {
+  FilledMap filled;
+  filled.erase_a_fifth();
+  filled.disk->full_once_after = filled.disk->written = 0;
+  filled.map->request_compaction();
+  test_support::wait_until([&] { return !filled.map->is_compacting(); });
+  CHECK(filled.disk->written < 64 * mib);
 }
 
 // Would catch tables that are split although the disk has room.

@@ -198,6 +198,12 @@ class PatientFiles final : public rocksdb::FileSystemWrapper {
   }
 };
 
+std::uint64_t table_bytes(rocksdb::DB& db) {
+  std::uint64_t bytes = 0;
+  db.GetIntProperty(rocksdb::DB::Properties::kLiveSstFilesSize, &bytes);
+  return bytes;
+}
+
 bool is_all_flushed(rocksdb::DB& db) {
   const auto is_zero = [&db](const std::string& property) {
     std::uint64_t number = 0;
@@ -582,21 +588,23 @@ void MapDatabase::compact() {
   };
   const std::uint64_t usual_step = db_->GetOptions().max_compaction_bytes;
   set_step(db_->GetOptions().target_file_size_base);
-  split_tables_if_short();
   rocksdb::CompactRangeOptions options;
   options.exclusive_manual_compaction = false;
   options.allow_write_stall = true;  // Else it would wait where closing cannot interrupt it.
   // Corruption becomes damage(). After other failures the files stay as they are.
-  if (flush_beside_writer()) static_cast<void>(result_of(db_->CompactRange(options, {}, {})));
+  // An automatic compaction may have taken a step's room, so go on while the attempts free space.
+  for (std::uint64_t before = UINT64_MAX; !is_closing_ && table_bytes(*db_) < before;) {
+    before = table_bytes(*db_);
+    split_tables_if_short();
+    if (!flush_beside_writer() || result_of(db_->CompactRange(options, {}, {}))) break;
+  }
   set_step(usual_step);
 }
 
 void MapDatabase::split_tables_if_short() {
   std::uint64_t free = plenty_bytes;
-  std::uint64_t stored = 0;
   env_->GetFreeSpace(path_, &free).PermitUncheckedError();
-  db_->GetIntProperty(rocksdb::DB::Properties::kLiveSstFilesSize, &stored);
-  if (free >= std::min(2 * stored, ample_space_bytes)) return;
+  if (free >= std::min(2 * table_bytes(*db_), ample_space_bytes)) return;
   const auto wait_while = [this](auto holds) {
     while (!is_closing_ && holds()) std::this_thread::sleep_for(std::chrono::milliseconds(20));
   };
