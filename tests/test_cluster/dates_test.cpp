@@ -59,7 +59,7 @@ struct WallClockCache final : Cache {
   std::int64_t now() const override { return wall_millis(); }
 };
 
-/// Begins its dump with the date, which must fit into 32-bit seconds.
+/// Begins its dump with the date, which must fit into 32-bit seconds and lie before the load.
 struct StampedCache : Cache {
   using Cache::Cache;
   std::string save() const override {
@@ -67,7 +67,8 @@ struct StampedCache : Cache {
   }
   void load(const std::string& saved) override {
     std::size_t length = 0;
-    if (std::stoi(saved, &length) <= 0) throw std::runtime_error("the dump has no date");
+    const int stamp = std::stoi(saved, &length);
+    if (stamp <= 0 || stamp > wall_millis() / 1000) throw std::runtime_error("the date is wrong");
     Cache::load(saved.substr(length));
   }
 };
@@ -131,6 +132,34 @@ TEST_CASE("expiry by the wall clock is found, whatever the dump leaves out", "[d
   check_reports(subject_of<Cache>(dump), Catch::Equals(""));
 }
 
+TEST_CASE("a dump that drops keys by a deadline from the client's clock is found", "[dates]") {
+  struct Deadline final : raft::MemoryMachine {
+    explicit Deadline(bool in_load) : drops_in_load(in_load) {}
+    static std::string unexpired(const std::string& text) {
+      return std::stoll(text) > wall_millis() ? text : "0";
+    }
+    std::string apply(const raft::AppliedEntry& entry) override { return end = entry.command; }
+    std::string save() const override { return drops_in_load ? end : unexpired(end); }
+    void load(const std::string& saved) override { end = drops_in_load ? unexpired(saved) : saved; }
+    const bool drops_in_load;
+    std::string end = "0";
+  };
+  const bool in_load = GENERATE(false, true);
+  const std::chrono::sys_days today = GENERATE(2026y / 1 / 1, 2034y / 1 / 1);
+  const auto deadline = [=](const raft::sim::Draw&, std::uint64_t number) {
+    return std::to_string(today.time_since_epoch() / 1ms + static_cast<std::int64_t>(number));
+  };
+  const Subject subject{.machine = [=] { return std::make_unique<Deadline>(in_load); },
+                        .command = deadline};
+  const auto cause = Contains(std::string(in_load ? "load()" : "save()") + " reads the wall clock");
+  std::string found;  // Only some seeds of the search load a snapshot.
+  for (std::uint64_t seed = 1; seed <= 3; ++seed) {
+    CHECK_THAT(in_test_cluster(subject, seed), cause);
+    found += in_search(subject, seed);
+  }
+  CHECK_THAT(found, cause);
+}
+
 TEST_CASE("a dump may contain the date if the machine has a digest", "[dates]") {
   check_reports(subject_of<StampedCache>(), Contains("Likely cause: save() reads the wall clock") &&
                                                 Contains("capture_for_digest()"));
@@ -150,7 +179,7 @@ TEST_CASE("a machine may name its dumps by the date", "[dates]") {
   check_reports(subject_of<Naming>(), Catch::Equals(""));
 }
 
-// Such a machine may open a RocksDB there, which sometimes fails at a date in the past.
+// Such a machine may use a database there, whose timed waits need the real date.
 TEST_CASE("a machine's own restore keeps the real date, and its expiry is still judged",
           "[dates]") {
   struct Streaming final : raft::StateMachine {
@@ -158,7 +187,7 @@ TEST_CASE("a machine's own restore keeps the real date, and its expiry is still 
     std::string apply(const raft::AppliedEntry& entry) override { return cache.apply(entry); }
     std::unique_ptr<raft::SnapshotReader> capture() override { return cache.capture(); }
     raft::Result<void> restore(raft::SnapshotReader& snapshot) override {
-      if (wall_millis() < made - 24h / 1ms) throw std::runtime_error("the date is in the past");
+      if (std::abs(wall_millis() - made) > 24h / 1ms) throw std::runtime_error("a simulated date");
       return cache.restore(snapshot);
     }
     WallClockCache cache;
@@ -182,12 +211,12 @@ TEST_CASE("neither a run nor its explanation shows the real date to save or load
       log_time = 0;
     }
   };
+  const std::int64_t begun = wall_millis();
   for (std::uint64_t seed = 1; seed <= 4; ++seed) {
     CHECK_THAT(in_test_cluster(subject_of<Forgetful>(Dump::time_left), seed),
                Contains("Likely cause: load()") && Contains("capture_for_digest()"));
   }
-  const std::chrono::sys_days limit = 2025y / 1 / 1;
-  CHECK(*seen.rbegin() < limit.time_since_epoch() / 1ms);
+  CHECK(seen.lower_bound(begun) == seen.upper_bound(wall_millis()));
 }
 
 }  // namespace cluster_test::dates

@@ -25,9 +25,13 @@ constexpr NodeId clock_of_b{2};
 /// names the call that has failed.
 class FreshMachine {
  public:
-  FreshMachine(char name, NodeId clock, bool is_earlier, const Subject& subject,
-               TrialResult& result)
-      : name_(name), clock_(clock), is_earlier_(is_earlier), subject_(subject), result_(result) {}
+  FreshMachine(char name, bool is_earlier, const Subject& subject, TrialResult& result,
+               bool shares_date = false)
+      : name_(name),
+        shares_date_(shares_date),
+        is_earlier_(is_earlier),
+        subject_(subject),
+        result_(result) {}
 
   char name() const { return name_; }
   bool is_earlier() const { return is_earlier_; }
@@ -76,7 +80,7 @@ class FreshMachine {
   }
 
   Bytes save() {
-    return snapshot_call(is_memory_machine() ? "save()" : "capture()",
+    return snapshot_call(is_memory_machine() ? "save()" : "capture()", saving_date_on,
                          [&] { return read_all(*machine_->capture()).value(); });
   }
 
@@ -86,11 +90,11 @@ class FreshMachine {
     applied_ = last;
     last_command_ = last_command;
     const auto snapshot = snapshot_of(saved);
-    snapshot_call(is_memory_machine() ? "load()" : "restore()", [&] {
+    snapshot_call(is_memory_machine() ? "load()" : "restore()", loading_date_on, [&] {
       return store_ != nullptr ? store_->restore(*snapshot, last, meta)
                                : machine_->restore(*snapshot);
     }).value();
-    snapshot_call("on_restored()", [&] {
+    snapshot_call("on_restored()", loading_date_on, [&] {
       machine_->on_restored(last);
       return true;
     });
@@ -118,20 +122,26 @@ class FreshMachine {
   }
 
  private:
+  using Calendar = std::chrono::milliseconds(NodeId, Index);
+
   /// Runs the user's code under this machine's date.
   template <class Function>
-  std::invoke_result_t<Function> call(const char* what, const Function& function) {
+  std::invoke_result_t<Function> call(const char* what, const Function& function,
+                                      Calendar& calendar = date_on) {
     begin(what);
-    const sandbox::Date date(date_on(clock_, last_command_));
+    const NodeId clock = name_ == 'A' ? clock_of_a : clock_of_b;
+    const sandbox::Date date(shares_date_ ? date_on(clock_of_a, last_command_)
+                                          : calendar(clock, last_command_));
     auto value = function();
     if (date.was_read()) result_.clock_readers.insert(what);
     return value;
   }
   /// The same for taking or loading a snapshot, with the exception of date_for_snapshots().
   template <class Function>
-  std::invoke_result_t<Function> snapshot_call(const char* what, const Function& function) {
+  std::invoke_result_t<Function> snapshot_call(const char* what, Calendar& calendar,
+                                               const Function& function) {
     begin(what);
-    return is_memory_machine() ? call(what, function) : function();
+    return is_memory_machine() ? call(what, function, calendar) : function();
   }
   void begin(const char* what) {
     result_.machine = name_;
@@ -140,7 +150,7 @@ class FreshMachine {
   bool is_memory_machine() const { return machine_->as_memory_machine() != nullptr; }
 
   const char name_;
-  const NodeId clock_;
+  const bool shares_date_;
   const bool is_earlier_;
   const Subject& subject_;
   TrialResult& result_;
@@ -176,10 +186,9 @@ class ExampleRun {
   using Route = Example::Route;
 
   void play() {
-    a_.emplace('A', clock_of_a, example_.a_is_earlier, subject_, result_).open();
+    a_.emplace('A', example_.a_is_earlier, subject_, result_, example_.shares_date).open();
     if (example_.route != Route::absent) {
-      const NodeId clock = example_.shares_date ? clock_of_a : clock_of_b;
-      b_.emplace('B', clock, example_.b_is_earlier, subject_, result_).open();
+      b_.emplace('B', example_.b_is_earlier, subject_, result_, example_.shares_date).open();
     }
     inspect(b_.has_value());
     for (const RecordedCommand* command : example_.commands) {
@@ -232,7 +241,7 @@ class ExampleRun {
 
   void upgrade_a() {
     const std::size_t steps = result_.steps.size();
-    a_.emplace('A', clock_of_a, false, subject_, result_).open();
+    a_.emplace('A', false, subject_, result_, example_.shares_date).open();
     for (const auto* command : std::span(example_.commands).first(result_.commands_used)) {
       a_->apply(*command);
       a_->commit();
@@ -320,13 +329,13 @@ std::optional<std::string> check_each_command(Transcript& transcript, const Subj
 std::optional<std::string> check_loading(const SavedState& saved, const Subject& subject) {
   TrialResult result{.call = "capture()"};
   try {
-    auto date = date_for_snapshots(saved.machine, date_on(clock_of_a, saved.last));
+    auto date = date_for_snapshots(saved.machine, saving_date_on(clock_of_a, saved.last));
     const Bytes snapshot = read_all(*saved.machine.capture()).value();
     date.emplace(date_on(clock_of_a, saved.last));
     const Bytes state = subject.digest ? subject.digest(saved.machine)
                                        : read_all(*saved.machine.capture_for_digest()).value();
     date.reset();
-    FreshMachine fresh('B', clock_of_b, saved.is_earlier, subject, result);
+    FreshMachine fresh('B', saved.is_earlier, subject, result);
     fresh.open();
     fresh.load(snapshot, saved.last, saved.last, saved.meta);
     if (fresh.state() == state) return std::nullopt;

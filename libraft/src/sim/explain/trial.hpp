@@ -33,7 +33,7 @@ struct Example {
   Index step_at{};
   bool a_is_earlier = false;  ///< A runs the earlier release, Subject::earlier_machine.
   bool b_is_earlier = false;
-  bool shares_date = false;  ///< Both machines read the same wall clock.
+  bool shares_date = false;  ///< All calls of both machines read the same wall clock.
 
   bool operator==(const Example&) const = default;
 };

@@ -1,6 +1,5 @@
 #include "sim/machine/observed_machine.hpp"
 
-#include <algorithm>
 #include <utility>
 #include <vector>
 
@@ -43,6 +42,16 @@ std::chrono::milliseconds date_on(NodeId node, Index index) {
   const auto per_entry = node.value % 2 == 0 ? 1000ms : 1ms;
   return 1'000'000'000s + apart * static_cast<std::int64_t>(node.value % 21) +
          per_entry * static_cast<std::int64_t>(index.value);
+}
+
+std::chrono::milliseconds saving_date_on(NodeId node, Index index) {
+  using namespace std::chrono_literals;
+  return 2'060'000'000s + 1h * static_cast<std::int64_t>(node.value % 21) +
+         1ms * static_cast<std::int64_t>(index.value);
+}
+
+std::chrono::milliseconds loading_date_on(NodeId node, Index index) {
+  return saving_date_on(node, index) + std::chrono::days(1);
 }
 
 std::optional<sandbox::Date> date_for_snapshots(StateMachine& machine,
@@ -190,15 +199,14 @@ void ObservedMachine::compare_state() {
   checkers_.state(node_, applied_, digest_of(state()));
 }
 
-/// Each save() and load() gets a later date than the last, since it may name a file by the date.
-std::optional<sandbox::Date> ObservedMachine::next_snapshot_date(Index index) {
-  snapshot_date_ = std::max(snapshot_date_, date_on(node_, index));
-  return date_for_snapshots(*machine_, ++snapshot_date_);
+/// Each save() and load() gets a date of its own, since it may name a file by the date.
+std::optional<sandbox::Date> ObservedMachine::next_snapshot_date(std::chrono::milliseconds date) {
+  return date_for_snapshots(*machine_, date + ++snapshot_delay_);
 }
 
 std::unique_ptr<SnapshotReader> ObservedMachine::capture() {
   const Bytes now = state();
-  if (const auto date = next_snapshot_date(applied_);
+  if (const auto date = next_snapshot_date(saving_date_on(node_, applied_));
       flaw_ != 0 || subject_.digest || whole(machine_->capture()) != now) {
     checkers_.allow_unequal_snapshots();
   }
@@ -207,7 +215,7 @@ std::unique_ptr<SnapshotReader> ObservedMachine::capture() {
   out.u64(applied_.value);
   out.u64(digest_of(now));
   out.u64(flaw_);
-  const auto date = next_snapshot_date(applied_);
+  const auto date = next_snapshot_date(saving_date_on(node_, applied_));
   return std::make_unique<HeadedReader>(std::move(head), machine_->capture());
 }
 
@@ -227,7 +235,7 @@ Result<void> ObservedMachine::restore_by(
   const std::uint64_t flaw = in.u64();
   bytes->erase(0, head_bytes);
   recorder_.loads(applied_, applied);
-  const auto date = next_snapshot_date(applied);
+  const auto date = next_snapshot_date(loading_date_on(node_, applied));
   const Result<void> restored = restore(*snapshot_of(*bytes));
   if (!restored) return restored;
   applied_ = applied;
@@ -248,7 +256,7 @@ Result<void> ObservedMachine::restore_by(
 
 void ObservedMachine::on_restored(Index last) {
   if (damage_ != nullptr) damage_->is_unreadable = false;
-  const auto date = next_snapshot_date(applied_);
+  const auto date = next_snapshot_date(loading_date_on(node_, applied_));
   machine_->on_restored(last);
 }
 

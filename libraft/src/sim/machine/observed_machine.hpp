@@ -24,9 +24,13 @@ using Executions = std::map<std::uint64_t, Index>;
 /// neighbouring ids also run at different speeds, so that they disagree about what has expired.
 std::chrono::milliseconds date_on(NodeId node, Index index);
 
+/// What the wall clock shows while a snapshot is saved, and while it is loaded: dates in 2035, when
+/// even the deadlines that a client took from the real clock have passed. Loading comes later.
+std::chrono::milliseconds saving_date_on(NodeId node, Index index);
+std::chrono::milliseconds loading_date_on(NodeId node, Index index);
+
 /// Gives the thread this date if the machine is a MemoryMachine. Other machines keep the real date
-/// in capture() and restore(), where they may open a database: RocksDB fails to open if it
-/// schedules its periodic tasks for an earlier time than a task that is running.
+/// in capture() and restore(), where a database may wait until a date that it has computed.
 std::optional<sandbox::Date> date_for_snapshots(StateMachine& machine,
                                                 std::chrono::milliseconds date);
 
@@ -84,7 +88,7 @@ class ObservedMachine final : public StateMachine {
 
  private:
   Bytes whole(const std::unique_ptr<SnapshotReader>& view);
-  std::optional<sandbox::Date> next_snapshot_date(Index index);
+  std::optional<sandbox::Date> next_snapshot_date(std::chrono::milliseconds date);
   void check();
   void read_something();
   void compare_state();
@@ -99,7 +103,7 @@ class ObservedMachine final : public StateMachine {
   Damage* damage_ = nullptr;
   Index applied_;
   std::uint64_t flaw_ = 0;
-  std::chrono::milliseconds snapshot_date_{0};  ///< Of the last capture or restore.
+  std::chrono::milliseconds snapshot_delay_{0};  ///< Grows with each capture and restore.
   bool is_staged_ = false;  ///< A durable machine has applied commands since its last commit.
   std::unique_ptr<StateMachine> machine_;
 };
