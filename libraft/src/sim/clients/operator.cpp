@@ -379,8 +379,8 @@ bool Operator::sees_split(GroupId group) const {
          });
 }
 
-void Operator::resolve_split(GroupId group) {
-  const NodeId right = sees_split(group) ? sound_member(world_, group) : NodeId{};
+void Operator::resolve_split(GroupId group, const std::set<NodeId>& absent) {
+  const NodeId right = sees_split(group) ? sound_member(world_, group, absent) : NodeId{};
   if (!right) return;
   has_seen_split_ = true;
   world_.node(right).damage[group].is_trusted = true;

@@ -46,7 +46,7 @@ class Operator {
   void take_snapshot(NodeId id);
   bool sees_split(GroupId group) const;
   /// Resolves a split that a replica reports, by naming one whose state is right.
-  void resolve_split(GroupId group);
+  void resolve_split(GroupId group, const std::set<NodeId>& absent = {});
   bool has_seen_split() const { return has_seen_split_; }
   /// Stops the group on a node that is up, and starts it again after the pause. `erases`: in
   /// between it is erased, if the group can lose it.

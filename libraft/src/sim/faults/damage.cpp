@@ -14,10 +14,11 @@ bool is_sound(const World& world, GroupId group) {
                              [&](NodeId id) { return world.node(id).damage_of(group).is_sound(); });
 }
 
-NodeId sound_member(const World& world, GroupId group) {
+NodeId sound_member(const World& world, GroupId group, const std::set<NodeId>& except) {
   const Membership& members = *world.checkers(group).membership().membership;
   NodeId found;
   for (const NodeId id : world.up()) {
+    if (except.contains(id)) continue;
     const Node& node = world.node(id);
     if (!world.works(id, group) || node.is_lost || !members.names(id, node.instance)) continue;
     if (!node.damage_of(group).is_sound() || node.ledger.view(group).hard_state().erased) continue;

@@ -3,6 +3,7 @@
 
 #include <cstdint>
 #include <optional>
+#include <set>
 
 #include <libraft/error.hpp>
 #include <libraft/types.hpp>
@@ -45,7 +46,7 @@ struct Damage {
 bool is_sound(const World& world, GroupId group);
 /// Returns a running member whose state machine data is correct, or 0 if there is none. Prefers a
 /// voter. Skips members whose data was replaced by a snapshot while the replicas disagreed.
-NodeId sound_member(const World& world, GroupId group);
+NodeId sound_member(const World& world, GroupId group, const std::set<NodeId>& except);
 /// Whether the simulator may corrupt this replica's state. The replica must be running, and the
 /// operator must not have declared its state correct. The group must be able to detect corruption,
 /// which requires at least three voters and a cluster version that supports state comparisons.

@@ -362,6 +362,8 @@ void Liveness::bring_up() {
     if (world_.is_up(id) && !world_.node(id).failures.empty()) world_.crash(id);
     if (!world_.is_up(id)) operator_.start(id);
   }
+  // A split outlasts the damaged node that caused it, and no replica heals until it is settled.
+  for (const GroupId group : world_.groups()) operator_.resolve_split(group, rest_);
 }
 
 void Liveness::settle() {
