@@ -1,7 +1,8 @@
 // Machines that read the wall clock, in a TestCluster and in the search. Catches a simulator that
-// shows the real date to save(), where every key then looks expired and all snapshots agree.
+// compares states at the real date, where every key looks expired and all snapshots agree.
 #include <catch2/catch.hpp>
 #include <cstdint>
+#include <future>
 #include <map>
 #include <set>
 #include <sstream>
@@ -145,9 +146,9 @@ TEST_CASE("a dump that drops keys by a deadline from the client's clock is found
     std::string end = "0";
   };
   const bool in_load = GENERATE(false, true);
-  const std::chrono::sys_days today = GENERATE(2026y / 1 / 1, 2034y / 1 / 1);
+  const std::chrono::sys_days past = 2026y / 1 / 1;
   const auto deadline = [=](const raft::sim::Draw&, std::uint64_t number) {
-    return std::to_string(today.time_since_epoch() / 1ms + static_cast<std::int64_t>(number));
+    return std::to_string(past.time_since_epoch() / 1ms + static_cast<std::int64_t>(number));
   };
   const Subject subject{.machine = [=] { return std::make_unique<Deadline>(in_load); },
                         .command = deadline};
@@ -198,25 +199,38 @@ TEST_CASE("a machine's own restore keeps the real date, and its expiry is still 
                 Contains("apply() reads the wall clock"));
 }
 
-TEST_CASE("neither a run nor its explanation shows the real date to save or load", "[dates]") {
-  static std::set<std::int64_t> seen;
+TEST_CASE("save and load may wait until a time of the wall clock", "[dates]") {
+  struct Pausing final : DigestedCache {
+    using DigestedCache::DigestedCache;
+    static void pause() {
+      std::promise<void> never;
+      never.get_future().wait_until(std::chrono::system_clock::now() + 100us);
+    }
+    std::string save() const override {
+      pause();
+      return DigestedCache::save();
+    }
+    void load(const std::string& saved) override {
+      pause();
+      DigestedCache::load(saved);
+    }
+  };
+  check_reports(subject_of<Pausing>(), Catch::Equals(""));
+}
+
+TEST_CASE("a load that forgets a field is not blamed on the clock that it reads", "[dates]") {
   struct Forgetful final : Cache {
     using Cache::Cache;
-    std::int64_t now() const override {
-      seen.insert(wall_millis());
-      return log_time;
-    }
+    std::int64_t now() const override { return wall_millis() > 0 ? log_time : 0; }
     void load(const std::string& saved) override {
       Cache::load(saved);
       log_time = 0;
     }
   };
-  const std::int64_t begun = wall_millis();
   for (std::uint64_t seed = 1; seed <= 4; ++seed) {
     CHECK_THAT(in_test_cluster(subject_of<Forgetful>(Dump::time_left), seed),
-               Contains("Likely cause: load()") && Contains("capture_for_digest()"));
+               Contains("Likely cause: load() does not") && Contains("capture_for_digest()"));
   }
-  CHECK(seen.lower_bound(begun) == seen.upper_bound(wall_millis()));
 }
 
 }  // namespace cluster_test::dates

@@ -11,7 +11,7 @@ thread_local Date* current = nullptr;
 
 }  // namespace
 
-Date::Date(std::chrono::milliseconds since_1970)
+Date::Date(std::optional<std::chrono::milliseconds> since_1970)
     : next_(since_1970), outer_(std::exchange(current, this)) {
   link_system_calls();
 }
@@ -21,7 +21,8 @@ Date::~Date() { current = outer_; }
 std::optional<std::chrono::milliseconds> Date::read() {
   if (current == nullptr) return std::nullopt;
   current->was_read_ = true;
-  return current->next_++;
+  if (!current->next_) return std::nullopt;
+  return (*current->next_)++;
 }
 
 }  // namespace raft::sandbox

@@ -7,10 +7,11 @@
 namespace raft::sandbox {
 
 /// Fakes this thread's wall clock while the object exists. The clock starts at the given time and
-/// advances by a millisecond each time it is read. Monotonic clocks are unaffected.
+/// advances by a millisecond each time it is read. Monotonic clocks are unaffected. Without a time,
+/// the clock stays real, and the object only notes whether it is read.
 class Date {
  public:
-  explicit Date(std::chrono::milliseconds since_1970);
+  explicit Date(std::optional<std::chrono::milliseconds> since_1970);
   ~Date();
   Date(const Date&) = delete;
   Date& operator=(const Date&) = delete;
@@ -21,7 +22,7 @@ class Date {
   static std::optional<std::chrono::milliseconds> read();
 
  private:
-  std::chrono::milliseconds next_;
+  std::optional<std::chrono::milliseconds> next_;
   Date* const outer_;
   bool was_read_ = false;
 };

@@ -80,7 +80,7 @@ class FreshMachine {
   }
 
   Bytes save() {
-    return snapshot_call(is_memory_machine() ? "save()" : "capture()", saving_date_on,
+    return snapshot_call(is_memory_machine() ? "save()" : "capture()",
                          [&] { return read_all(*machine_->capture()).value(); });
   }
 
@@ -90,11 +90,11 @@ class FreshMachine {
     applied_ = last;
     last_command_ = last_command;
     const auto snapshot = snapshot_of(saved);
-    snapshot_call(is_memory_machine() ? "load()" : "restore()", loading_date_on, [&] {
+    snapshot_call(is_memory_machine() ? "load()" : "restore()", [&] {
       return store_ != nullptr ? store_->restore(*snapshot, last, meta)
                                : machine_->restore(*snapshot);
     }).value();
-    snapshot_call("on_restored()", loading_date_on, [&] {
+    snapshot_call("on_restored()", [&] {
       machine_->on_restored(last);
       return true;
     });
@@ -122,26 +122,23 @@ class FreshMachine {
   }
 
  private:
-  using Calendar = std::chrono::milliseconds(NodeId, Index);
-
   /// Runs the user's code under this machine's date.
   template <class Function>
   std::invoke_result_t<Function> call(const char* what, const Function& function,
-                                      Calendar& calendar = date_on) {
+                                      bool has_real_date = false) {
     begin(what);
-    const NodeId clock = name_ == 'A' ? clock_of_a : clock_of_b;
-    const sandbox::Date date(shares_date_ ? date_on(clock_of_a, last_command_)
-                                          : calendar(clock, last_command_));
+    const NodeId clock = name_ == 'A' || shares_date_ ? clock_of_a : clock_of_b;
+    const sandbox::Date date(has_real_date ? std::nullopt
+                                           : std::optional(date_on(clock, last_command_)));
     auto value = function();
     if (date.was_read()) result_.clock_readers.insert(what);
     return value;
   }
-  /// The same for taking or loading a snapshot, with the exception of date_for_snapshots().
+  /// Takes or loads a snapshot. Only a MemoryMachine can share the date there: see date_on().
   template <class Function>
-  std::invoke_result_t<Function> snapshot_call(const char* what, Calendar& calendar,
-                                               const Function& function) {
+  std::invoke_result_t<Function> snapshot_call(const char* what, const Function& function) {
     begin(what);
-    return is_memory_machine() ? call(what, function, calendar) : function();
+    return is_memory_machine() ? call(what, function, !shares_date_) : function();
   }
   void begin(const char* what) {
     result_.machine = name_;
@@ -329,9 +326,8 @@ std::optional<std::string> check_each_command(Transcript& transcript, const Subj
 std::optional<std::string> check_loading(const SavedState& saved, const Subject& subject) {
   TrialResult result{.call = "capture()"};
   try {
-    auto date = date_for_snapshots(saved.machine, saving_date_on(clock_of_a, saved.last));
     const Bytes snapshot = read_all(*saved.machine.capture()).value();
-    date.emplace(date_on(clock_of_a, saved.last));
+    std::optional<sandbox::Date> date(date_on(clock_of_a, saved.last));
     const Bytes state = subject.digest ? subject.digest(saved.machine)
                                        : read_all(*saved.machine.capture_for_digest()).value();
     date.reset();

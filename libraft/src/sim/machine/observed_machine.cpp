@@ -44,22 +44,6 @@ std::chrono::milliseconds date_on(NodeId node, Index index) {
          per_entry * static_cast<std::int64_t>(index.value);
 }
 
-std::chrono::milliseconds saving_date_on(NodeId node, Index index) {
-  using namespace std::chrono_literals;
-  return 2'060'000'000s + 1h * static_cast<std::int64_t>(node.value % 21) +
-         1ms * static_cast<std::int64_t>(index.value);
-}
-
-std::chrono::milliseconds loading_date_on(NodeId node, Index index) {
-  return saving_date_on(node, index) + std::chrono::days(1);
-}
-
-std::optional<sandbox::Date> date_for_snapshots(StateMachine& machine,
-                                                std::chrono::milliseconds date) {
-  if (machine.as_memory_machine() == nullptr) return std::nullopt;
-  return std::optional<sandbox::Date>(std::in_place, date);
-}
-
 ObservedMachine::ObservedMachine(NodeId node, std::unique_ptr<StateMachine> machine,
                                  const Subject& subject, Checkers& checkers, Executions& executions,
                                  Comparison* comparison, Recorder recorder,
@@ -199,15 +183,9 @@ void ObservedMachine::compare_state() {
   checkers_.state(node_, applied_, digest_of(state()));
 }
 
-/// Each save() and load() gets a date of its own, since it may name a file by the date.
-std::optional<sandbox::Date> ObservedMachine::next_snapshot_date(std::chrono::milliseconds date) {
-  return date_for_snapshots(*machine_, date + ++snapshot_delay_);
-}
-
 std::unique_ptr<SnapshotReader> ObservedMachine::capture() {
   const Bytes now = state();
-  if (const auto date = next_snapshot_date(saving_date_on(node_, applied_));
-      flaw_ != 0 || subject_.digest || whole(machine_->capture()) != now) {
+  if (flaw_ != 0 || subject_.digest || whole(machine_->capture()) != now) {
     checkers_.allow_unequal_snapshots();
   }
   Bytes head;
@@ -215,7 +193,6 @@ std::unique_ptr<SnapshotReader> ObservedMachine::capture() {
   out.u64(applied_.value);
   out.u64(digest_of(now));
   out.u64(flaw_);
-  const auto date = next_snapshot_date(saving_date_on(node_, applied_));
   return std::make_unique<HeadedReader>(std::move(head), machine_->capture());
 }
 
@@ -235,7 +212,6 @@ Result<void> ObservedMachine::restore_by(
   const std::uint64_t flaw = in.u64();
   bytes->erase(0, head_bytes);
   recorder_.loads(applied_, applied);
-  const auto date = next_snapshot_date(loading_date_on(node_, applied));
   const Result<void> restored = restore(*snapshot_of(*bytes));
   if (!restored) return restored;
   applied_ = applied;
@@ -256,7 +232,6 @@ Result<void> ObservedMachine::restore_by(
 
 void ObservedMachine::on_restored(Index last) {
   if (damage_ != nullptr) damage_->is_unreadable = false;
-  const auto date = next_snapshot_date(loading_date_on(node_, applied_));
   machine_->on_restored(last);
 }
 

@@ -22,17 +22,10 @@ using Executions = std::map<std::uint64_t, Index>;
 /// What the wall clock shows to a machine whose last command is at `index`: from 2001 to 2024. The
 /// clocks of two nodes start apart in every field, from the year to the millisecond. Those of
 /// neighbouring ids also run at different speeds, so that they disagree about what has expired.
+///
+/// Snapshots are taken and loaded at the real date. At an earlier one, no deadline from a client's
+/// clock has passed, and RocksDB may fail to open. At a later one, timed waits would hang.
 std::chrono::milliseconds date_on(NodeId node, Index index);
-
-/// What the wall clock shows while a snapshot is saved, and while it is loaded: dates in 2035, when
-/// even the deadlines that a client took from the real clock have passed. Loading comes later.
-std::chrono::milliseconds saving_date_on(NodeId node, Index index);
-std::chrono::milliseconds loading_date_on(NodeId node, Index index);
-
-/// Gives the thread this date if the machine is a MemoryMachine. Other machines keep the real date
-/// in capture() and restore(), where a database may wait until a date that it has computed.
-std::optional<sandbox::Date> date_for_snapshots(StateMachine& machine,
-                                                std::chrono::milliseconds date);
 
 /// Its captures begin with the last command in them, a digest of the state and the state's flaw, so
 /// that a restored state can be judged whatever the user's machine is.
@@ -88,7 +81,6 @@ class ObservedMachine final : public StateMachine {
 
  private:
   Bytes whole(const std::unique_ptr<SnapshotReader>& view);
-  std::optional<sandbox::Date> next_snapshot_date(std::chrono::milliseconds date);
   void check();
   void read_something();
   void compare_state();
@@ -103,7 +95,6 @@ class ObservedMachine final : public StateMachine {
   Damage* damage_ = nullptr;
   Index applied_;
   std::uint64_t flaw_ = 0;
-  std::chrono::milliseconds snapshot_delay_{0};  ///< Grows with each capture and restore.
   bool is_staged_ = false;  ///< A durable machine has applied commands since its last commit.
   std::unique_ptr<StateMachine> machine_;
 };
