@@ -67,12 +67,13 @@ endfunction()
 set(release_tests
   "^(compat[.](build|rolling)|promises[.]upgrade)[.](c412ef1|b8cf9d4|9ee54bd)"
   "^compat[.]converts[.](previous|crash)$"
-  "^package[.](parent|training)$"
+  "^(package[.](parent|training|debs)|clients[.]release)$"
+  "^(sim_durability_test|system[.](disk-full|documents)|operator[.]chores|clients[.]outages)$"
   "^(storage_crash_test|system[.]snapshot-crash|promises[.]damage[.]large|clients[.]npm)$"
   "^lint[.]analyser$"
   "^scarcity[.]all$"
+  "^(sim_degraded[.]more|tsan[.]system[.]crash|(tsan[.])?test_cluster_test[.]applications)$"
   "^storage_memory_map_test[.]one_thread$")
-list(JOIN release_tests "|" release_tests)
 
 # raft_register(NAME [QUICK] [OTHER_TREES] COMMAND ... [PROPERTIES ...]) tells ctest to run a command
 # as a test, and has its tier build the targets that the command names. OTHER_TREES: it uses what
@@ -81,7 +82,11 @@ function(raft_register name)
   cmake_parse_arguments(TEST "QUICK;OTHER_TREES" "" "COMMAND;PROPERTIES" ${ARGN})
   set(label long)
   set(tier raft_tests)
-  if(name MATCHES "${release_tests}")
+  set(in_ci ${name})
+  foreach(pattern ${release_tests})  # One by one, since a regex may have only nine groups.
+    list(FILTER in_ci EXCLUDE REGEX "${pattern}")
+  endforeach()
+  if(in_ci STREQUAL "")
     set(label release)
   elseif(TEST_OTHER_TREES OR LIBRAFT_SANITIZE)
     set(label other-trees)

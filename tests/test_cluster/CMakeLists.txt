@@ -1,8 +1,13 @@
 set(cases actions_test.cpp applications_test.cpp failures_test.cpp faults_test.cpp
   reports_test.cpp tasks_test.cpp)
-raft_test(test_cluster_test QUICK SOURCES ${cases} USES libraft::sim)
+raft_test_program(test_cluster_test SOURCES ${cases} USES libraft::sim)
 
-if(NOT LIBRAFT_SANITIZE)
+if(LIBRAFT_SANITIZE)
+  raft_register(test_cluster_test COMMAND test_cluster_test "~[applications]~[.]")
+  raft_register(test_cluster_test.applications COMMAND test_cluster_test "[applications]")
+else()
+  raft_register(test_cluster_test QUICK COMMAND test_cluster_test)
+
   # As in a user's tests, ThreadSanitizer sees the tasks, and the simulator is built without it. The
   # exception is the file that passes control between the tasks' threads.
   set(coroutine ${PROJECT_SOURCE_DIR}/libraft/src/sandbox/coroutine.cpp)
@@ -14,7 +19,9 @@ if(NOT LIBRAFT_SANITIZE)
   target_link_options(test_cluster_threads_test PRIVATE -fsanitize=thread)
   target_link_libraries(test_cluster_threads_test PRIVATE
     libraft::sim catch_main libraft_flags test_flags)
-  raft_register(tsan.test_cluster_test COMMAND test_cluster_threads_test)
+  raft_register(tsan.test_cluster_test COMMAND test_cluster_threads_test "~[applications]~[.]")
+  raft_register(tsan.test_cluster_test.applications
+    COMMAND test_cluster_threads_test "[applications]")
 
   # A sanitizer's own clock_gettime would hide the simulator's.
   raft_test(test_cluster_dates_test SOURCES dates_test.cpp USES libraft::sim)

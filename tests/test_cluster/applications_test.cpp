@@ -316,7 +316,8 @@ std::string first_failure(const Case& tried, Version version, std::uint64_t seed
 
 }  // namespace
 
-TEST_CASE("random faults find a bug of an application, and pass its correction", "[test-cluster]") {
+TEST_CASE("random faults find a bug of an application, and pass its correction",
+          "[test-cluster][applications]") {
   const Case tried = GENERATE(from_range(cases));
   INFO(tried.name);
   CHECK_THAT(first_failure(tried, Version::buggy, 200), Catch::Contains(tried.symptom));
