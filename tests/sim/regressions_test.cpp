@@ -201,6 +201,28 @@ TEST_CASE("a node whose write hangs on a stalled disk comes back too", "[sim][re
   CHECK(is_reached);
 }
 
+// No replica heals during a split, which outlasts the wrong state that has caused it.
+TEST_CASE("the operator settles a split while a minority stays away", "[sim][regression]") {
+  Profile profile = profile_of(5);
+  profile.only_core_recovers = true;
+  profile.group.integrity.compare = true;
+  CalmCluster scene(profile);
+  scene.world.stop(NodeId{4});
+  scene.world.stop(NodeId{5});
+  scene.world.run_for(5s);
+  Node& wrong = scene.world.node(scene.follower());
+  damage_state(scene.world, wrong.id, {}, false);
+  scene.clients.front().inquiries().compare(scene.leader());
+  REQUIRE(scene.world.run_until([&] { return scene.its_operator.sees_split({}); }, 60s));
+  scene.world.run_for(5s);  // Until all three know of it.
+  wrong.process->group({})->observed().spoil(0);
+  wrong.damage = {};
+  scene.liveness.judge();
+  REQUIRE(scene.liveness.was_core_alone());
+  CHECK(scene.its_operator.has_seen_split());
+  CHECK(scene.violation().empty());
+}
+
 // A seed alone is another run as soon as any draw changes.
 TEST_CASE("every run on file has its own schedule of faults", "[sim][regression]") {
   std::size_t scripts = 0;
