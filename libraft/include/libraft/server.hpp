@@ -44,6 +44,8 @@ struct LIBRAFT_STD_ABI ServerOptions {
   /// limits, attributes, another way to found or join (then without `members`).
   NodeOptions node{};
   GroupOptions group{};
+  /// Opens the socket `control` in the data directory, through which raftctl operates this node.
+  bool control_socket = false;
 };
 
 /// One replica of a state machine, with a thread of its own. It is a thin layer
