@@ -600,7 +600,9 @@ TEST_CASE("other breaches of a store's contract are named", "[sim][stores]") {
 }
 
 TEST_CASE("a digest stands for snapshots whose bytes differ", "[sim][stores]") {
-  CHECK_THAT(report_of(journal(Bug::salted_snapshots, false)), Contains("give Subject::digest"));
+  // Real nodes ignore Subject::digest, so a report must not advise it.
+  CHECK_THAT(report_of(journal(Bug::salted_snapshots, false)),
+             Contains("override capture_for_digest()") && !Contains("Subject::digest"));
   CHECK(passed(journal(Bug::salted_snapshots), 10).snapshots_installed > 0);
 }
 

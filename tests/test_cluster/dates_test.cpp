@@ -163,7 +163,8 @@ TEST_CASE("a dump that drops keys by a deadline from the client's clock is found
 
 TEST_CASE("a dump may contain the date if the machine has a digest", "[dates]") {
   check_reports(subject_of<StampedCache>(), Contains("Likely cause: save() reads the wall clock") &&
-                                                Contains("capture_for_digest()"));
+                                                Contains("override capture_for_digest()") &&
+                                                !Contains("Subject::digest"));
   check_reports(subject_of<DigestedCache>(), Catch::Equals(""));
 }
 

@@ -306,8 +306,7 @@ class ExampleText {
   /// Suggests a digest, since machines with equal states often write different snapshots.
   std::string digest_hint() const {
     if (subject_.digest || result_.kind != Kind::states_differ) return {};
-    return "\n  If only the bytes of the snapshots differ, give Subject::digest,\n  or override "
-           "capture_for_digest().";
+    return "\n  If only the bytes of the snapshots differ, override capture_for_digest().";
   }
 
   const Reduced& reduced_;

@@ -12,8 +12,8 @@
 namespace raft::sim {
 
 inline constexpr const char* digest_advice =
-    "  (if only the bytes of the snapshots differ and the states do not, give Subject::digest,\n"
-    "  or override capture_for_digest())\n";
+    "  (if only the bytes of the snapshots differ and the states do not,\n"
+    "  override capture_for_digest())\n";
 
 /// Lines that show two states from shortly before their first difference on.
 std::string difference_of(const std::string& one, const Bytes& state_of_one,
