@@ -5,7 +5,7 @@ set(LIBRAFT_TEST_ALSO "" CACHE STRING "Other build trees, whose tests ctest runs
 set(LIBRAFT_TEST_SERVERS "" CACHE STRING
     "Other build trees, with whose servers the process tests run too")
 set(LIBRAFT_TEST_SAME_TRACES "" CACHE STRING
-    "Other build trees, whose simulator must do the same as ours for 100 seeds")
+    "Other build trees, whose simulator must do the same as ours")
 
 # The tests of a sanitizer's build say so in their names, so that one run can show all.
 if(LIBRAFT_SANITIZE MATCHES address)
@@ -46,9 +46,11 @@ endif()
 
 # A test is in the quick tier if it says QUICK, and else in the long one: see
 # docs/internals/testing.md. These targets build what ctest runs and nothing else: for all tests,
-# and for the quick ones.
+# for those of CI, and for the quick ones.
+add_custom_target(raft_release_tests)
 add_custom_target(raft_tests)
 add_custom_target(raft_quick_tests)
+add_dependencies(raft_release_tests raft_tests)
 add_dependencies(raft_tests raft_quick_tests)
 
 # raft_test_program(NAME SOURCES ... USES ...) makes a test program, without registering it. The
@@ -60,20 +62,28 @@ function(raft_test_program name)
     UNITY_BUILD ON UNITY_BUILD_BATCH_SIZE 0 POSITION_INDEPENDENT_CODE OFF)
   target_link_libraries(${name} PRIVATE ${TEST_USES} catch_main libraft_flags test_flags)
   target_precompile_headers(${name} REUSE_FROM catch_main)
-  add_dependencies(raft_tests ${name})
 endfunction()
 
-# The tests with these names get the label `release`, and CI leaves them out.
+# CI tests what users get. The tests with these names get the label `release`, and CI leaves them out.
 set(release_tests
+  # They test the tests.
+  "^(mutants_are_noticed|ledger_planted_bugs)$"
+  # They repeat a test with more seeds or cases.
+  "^(sim_campaign|sim_degraded[.]more|sim_durability_test|ledger_simulation)$"
+  "^(clients[.]outages|scarcity[.]all)$"
+  # They repeat a test with another tool.
+  "^(exhaustive_test|lint[.]analyser)$"
+  "_same_traces_in_"
+  "^tsan[.](system[.]crash|test_cluster_test[.]applications|storage_memory_map_test[.]one_thread)$"
+  # They need older releases than the last.
   "^(compat[.](build|rolling)|promises[.]upgrade)[.](c412ef1|b8cf9d4|9ee54bd)"
   "^compat[.]converts[.](previous|crash)$"
-  "^(package[.](parent|training|debs)|clients[.]release)$"
-  "^(sim_durability_test|system[.](disk-full|documents)|operator[.]chores|clients[.]outages)$"
-  "^(storage_crash_test|system[.]snapshot-crash|promises[.]damage[.]large|clients[.]npm)$"
-  "^lint[.]analyser$"
-  "^scarcity[.]all$"
-  "^(sim_degraded[.]more|tsan[.]system[.]crash|(tsan[.])?test_cluster_test[.]applications)$"
-  "^storage_memory_map_test[.]one_thread$")
+  # They belong to another whole build, or need a registry or a large store.
+  "^(package[.](parent|training)|clients[.]npm|promises[.]damage[.]large)$")
+# So do these folders under AddressSanitizer. Their code parses no outside bytes and holds no socket.
+if(LIBRAFT_SANITIZE MATCHES address)
+  set(release_folders core replica sim test_cluster)
+endif()
 
 # raft_register(NAME [QUICK] [OTHER_TREES] COMMAND ... [PROPERTIES ...]) tells ctest to run a command
 # as a test, and has its tier build the targets that the command names. OTHER_TREES: it uses what
@@ -82,12 +92,14 @@ function(raft_register name)
   cmake_parse_arguments(TEST "QUICK;OTHER_TREES" "" "COMMAND;PROPERTIES" ${ARGN})
   set(label long)
   set(tier raft_tests)
-  set(in_ci ${name})
+  set(in_ci ${test_prefix}${name})
   foreach(pattern ${release_tests})  # One by one, since a regex may have only nine groups.
     list(FILTER in_ci EXCLUDE REGEX "${pattern}")
   endforeach()
-  if(in_ci STREQUAL "")
+  cmake_path(GET CMAKE_CURRENT_SOURCE_DIR FILENAME folder)
+  if(in_ci STREQUAL "" OR folder IN_LIST release_folders)
     set(label release)
+    set(tier raft_release_tests)
   elseif(TEST_OTHER_TREES OR LIBRAFT_SANITIZE)
     set(label other-trees)
   elseif(TEST_QUICK)

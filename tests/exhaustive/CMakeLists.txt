@@ -20,6 +20,6 @@ link_first(raft_exhaustive raft_exhaustive)
 
 add_executable(raft-explore EXCLUDE_FROM_ALL explore.cpp)
 target_link_libraries(raft-explore PRIVATE raft_exhaustive libraft_flags)
-add_dependencies(raft_tests raft-explore)
+add_dependencies(raft_release_tests raft-explore)
 
 raft_test(exhaustive_test SOURCES explorer_test.cpp USES raft_exhaustive)
