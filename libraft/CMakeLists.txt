@@ -20,7 +20,7 @@ function(raft_layer name)
   endif()
 endfunction()
 
-foreach(folder util protocol core wire storage legacy replica server net node sandbox sim)
+foreach(folder util protocol core wire storage legacy replica server net control node sandbox sim)
   add_subdirectory(src/${folder})
 endforeach()
 
@@ -66,7 +66,7 @@ raft_archive(sim raft-cpp-sim
 
 # The whole library. Debian has a C library named libraft, hence the name of the file.
 raft_archive(raft raft-cpp
-  LAYERS util protocol core wire storage rocks legacy replica server net node)
+  LAYERS util protocol core wire storage rocks legacy replica server net control node)
 target_link_libraries(libraft_raft INTERFACE
   libraft::boost OpenSSL::SSL libraft::rocksdb Threads::Threads)
 

@@ -138,9 +138,7 @@ json::object comparison_object(const raft::StateComparison& comparison) {
 }
 
 bool is_heard(const Facts& facts, raft::NodeId id) {
-  const auto is_cut = [id](const auto& peer) { return peer.id == id && !peer.connected; };
-  return std::ranges::count(silent_members(facts.status), id) == 0 &&
-         std::ranges::none_of(facts.transport.peers, is_cut);
+  return raft::detail::is_heard(facts.status, facts.transport, id);
 }
 
 // libraft counts open connections, which a process that hangs still has.
@@ -252,29 +250,6 @@ std::string_view to_string(raft::Role role) {
       return "leaving";
   }
   return "unknown";
-}
-
-std::string_view health_of(const Facts& facts, const raft::MemberVersion& member) {
-  if (!is_heard(facts, member.id)) return "silent";
-  if (!member.health) return {};
-  if (member.health->is_healing) return "healing";
-  if (member.health->is_restoring) return "restoring";
-  if (member.health->is_short) return "storage_full";
-  return member.health->is_slow ? "slow" : "ok";
-}
-
-std::string why_no_leader(const raft::Status& status) {
-  if (status.leader)
-    return "node " + raft::to_string(status.leader) + " leads, but cannot be asked";
-  if (status.voters_needed == 0) return "this node has not joined a cluster yet";
-  const std::string reached = std::to_string(status.voters_reached);
-  const std::string needed = std::to_string(status.voters_needed);
-  if (status.voters_reached < status.voters_needed) {
-    return "the majority is lost: a leader needs " + needed + " voters, and this node reaches " +
-           reached;
-  }
-  return "an election is under way; " + reached + " voters are reached and " + needed +
-         " are needed";
 }
 
 Response status_document(const Facts& facts, const HttpCounters& http) {

@@ -1,7 +1,6 @@
 // What a node says about itself and its cluster, as JSON and as lines of health. Pure functions.
 #pragma once
 
-#include <array>
 #include <string>
 #include <string_view>
 
@@ -32,18 +31,12 @@ Response ready_document(const Facts& facts, bool allows_full = false);
 /// `/healthz`: both.
 Response health_document(const Facts& facts);
 
-/// For a person: whether an election is under way or the majority is lost.
-std::string why_no_leader(const raft::Status& status);
+using raft::detail::has_answered;
+using raft::detail::why_no_leader;
 
-/// The values of health_of().
-inline constexpr std::array<std::string_view, 6> health_states{
-    "ok", "slow", "storage_full", "restoring", "healing", "silent"};
-/// The worst that this node knows of a member. Empty: it answers, but has not told its health.
-std::string_view health_of(const Facts& facts, const raft::MemberVersion& member);
-
-/// Whether the peer has acknowledged entries to this leader. Until then the leader knows neither
-/// where the peer's log ends nor when the peer was last heard from.
-inline bool has_answered(const raft::PeerStatus& peer) { return peer.match != raft::Index{}; }
+inline std::string_view health_of(const Facts& facts, const raft::MemberVersion& member) {
+  return raft::detail::health_state(facts.status, facts.transport, member);
+}
 
 /// "voter", "learner", "leaving".
 std::string_view to_string(raft::Role role);

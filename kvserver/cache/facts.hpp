@@ -3,8 +3,8 @@
 
 #include <cstdint>
 #include <optional>
-#include <vector>
 
+#include <libraft/detail/diagnosis.hpp>
 #include <libraft/status.hpp>
 #include "kvserver/kv/records.hpp"
 
@@ -34,19 +34,6 @@ struct Facts {
   bool is_full() const { return state.full != 0 || lacks_room; }
 };
 
-/// Returns the members that are unresponsive, even if their connections are open. A leader uses the
-/// time since its last contact with each peer. A follower also uses the results of probing the
-/// other members.
-inline std::vector<raft::NodeId> silent_members(const raft::Status& status) {
-  std::vector<raft::NodeId> silent;
-  for (const raft::PeerStatus& peer : status.peers) {
-    if (peer.since_contact > std::chrono::seconds(3)) silent.push_back(peer.id);
-  }
-  if (status.role == raft::RoleNow::leader) return silent;
-  for (const raft::MemberVersion& member : status.member_versions) {
-    if (member.is_silent) silent.push_back(member.id);
-  }
-  return silent;
-}
+using raft::detail::silent_members;
 
 }  // namespace kv

@@ -19,7 +19,7 @@ endfunction()
 block()
   set(core raft_util raft_protocol raft_core)
   set(replica ${core} raft_wire raft_storage raft_replica raft_server)
-  set(node ${replica} raft_rocks raft_legacy raft_net raft_node)
+  set(node ${replica} raft_rocks raft_legacy raft_net raft_control raft_node)
   # Not the sandbox: a program gets its system calls only through the simulator.
   set(sim ${replica} raft_checkers raft_sim)
   foreach(layer ${node} raft_checkers)

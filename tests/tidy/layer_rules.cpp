@@ -26,8 +26,10 @@ const std::map<std::string, Names, std::less<>>& layers() {
       {"replica", {"util", "protocol", "core", "storage"}},
       {"net", {"util", "protocol", "wire"}},
       {"server", {"util"}},
+      {"control", {"util", "storage"}},
       {"node",
-       {"util", "protocol", "core", "wire", "storage", "legacy", "replica", "server", "net"}},
+       {"util", "protocol", "core", "wire", "storage", "legacy", "replica", "server", "net",
+        "control"}},
       {"sandbox", {"util", "core"}},
       {"sim", {"util", "protocol", "core", "wire", "storage", "replica", "server", "sandbox"}},
   };

@@ -8,7 +8,8 @@ from pathlib import Path
 ROOT = Path(__file__).resolve().parents[2]
 HEADERS = ROOT / "libraft/include/libraft"
 # The page lists the calls of these headers, and only names the others.
-LISTED = ("server", "node", "options", "offline", "file_snapshot", "session_pool", "sim")
+LISTED = ("server", "node", "options", "offline", "file_snapshot", "session_pool", "sim",
+          "metrics")
 FREE = "Functions"  # The section of what belongs to no class.
 
 Call = tuple[str, str]  # The section and the name.

@@ -59,7 +59,8 @@ TEST_CASE("the manual lists every exit code", "[tidy][tables]") {
 
 TEST_CASE("the manual lists every metric", "[tidy][tables]") {
   expect_rows("docs/server/monitoring.md", R"(\n\| `((?:kv|raft|process)_\w+)` \|)",
-              matches_in(sources_below("kvserver/api"), R"re("((?:kv|raft|process)_\w+)",\s+")re"));
+              matches_in(sources_below("kvserver/api") + text_of("libraft/src/control/metrics.cpp"),
+                         R"re("((?:kv|raft|process)_\w+)",\s+")re"));
 }
 
 TEST_CASE("the manual explains every invariant", "[tidy][tables]") {

@@ -7,6 +7,7 @@
 #include <libraft/file_snapshot.hpp>
 #include <libraft/log_writer.hpp>
 #include <libraft/membership.hpp>
+#include <libraft/metrics.hpp>
 #include <libraft/node.hpp>
 #include <libraft/offline.hpp>
 #include <libraft/options.hpp>
