@@ -39,7 +39,7 @@ Result<std::optional<RecoveredLog>> Beginning::open() {
                                     to_string(recovered->last) +
                                     ": they are not of the same directory"};
   }
-  if (founding.cluster && founding.cluster != own) return belongs_to(own);
+  if (founding.cluster && founding.cluster != own) return belongs_to(own, founding.cluster);
   if (const auto fits = start_.check_machine(*recovered, false); !fits) return fits.error();
   // While joining, the node may have voted or received entries that were never committed.
   const bool still_joins = ports_.identity.identity()->joining.contains(options_.group);
@@ -98,7 +98,7 @@ Result<void> Beginning::join(std::vector<std::string> seeds) {
   const ClusterId cluster = options_.founding.cluster;
   const ClusterId own = ports_.identity.identity()->cluster;
   // All groups of a node belong to one cluster.
-  if (cluster && own && own != cluster) return belongs_to(own);
+  if (cluster && own && own != cluster) return belongs_to(own, cluster);
   return ports_.identity.change_identity([&](storage::Identity& identity) {
     if (cluster) identity.cluster = cluster;
     identity.joining[options_.group] = std::move(seeds);

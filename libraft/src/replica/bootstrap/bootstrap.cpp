@@ -43,7 +43,7 @@ Result<std::optional<RecoveredLog>> Bootstrap::begin(const RecoveredLog& empty) 
   }
   const ClusterId cluster = start_.identity()->cluster;
   if (cluster && options_.founding.cluster && options_.founding.cluster != cluster) {
-    return belongs_to(cluster);
+    return belongs_to(cluster, options_.founding.cluster);
   }
   listed->instance = own.instance;
   const Instant now = start_.now();

@@ -11,11 +11,12 @@ Result<void> adopt(IdentityKeeper& keeper, ClusterId cluster) {
   }
   const ClusterId own = keeper.identity()->cluster;
   if (own == cluster) return {};
-  return belongs_to(own);
+  return belongs_to(own, cluster);
 }
 
-Error belongs_to(ClusterId own) {
-  return {Errc::conflict, "this node belongs to cluster " + to_string(own)};
+Error belongs_to(ClusterId own, ClusterId other) {
+  return {Errc::conflict,
+          "this node belongs to cluster " + to_string(own) + ", not to " + to_string(other)};
 }
 
 void StartContext::ask(const std::string& address, std::optional<ServiceBody> request,

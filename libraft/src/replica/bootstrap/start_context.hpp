@@ -16,7 +16,7 @@ inline constexpr Duration wait_log_interval = std::chrono::seconds(10);
 /// Stores the cluster id in the identity of a node that has none yet. Fails with `conflict` if the
 /// node belongs to another cluster, or with the disk's error.
 Result<void> adopt(IdentityKeeper& keeper, ClusterId cluster);
-Error belongs_to(ClusterId own);
+Error belongs_to(ClusterId own, ClusterId other);
 
 class StartContext {
  public:
