@@ -256,6 +256,14 @@ class Group {
   Impl& impl_;
 };
 
+/// The socket through which raftctl operates a node: see Node::open_control_socket(). The
+/// destructor ends all connections and removes the socket. It waits neither for a tool nor for the
+/// executor.
+class ControlSocket {
+ public:
+  virtual ~ControlSocket() = default;
+};
+
 /// A process that takes part in Raft groups: the data directory, the port for other nodes, and
 /// threads for storage and for state machines that may block. All members but the destructor may be
 /// called from any thread.
@@ -298,6 +306,8 @@ class Node {
   /// stopped, then with a new machine, which is restored as after a restart of the process. Blocks
   /// until the log is read and the machine restored, and calls the machine on this thread. Do not
   /// call it on the executor while other groups run. Not at the same time as the destructor.
+  /// A bootstrap of group 0 that names no first state begins with the backup that `raftctl restore`
+  /// has left in the data directory, if there is one.
   /// Errors: corrupt, invalid_argument (options; the group runs already; nothing is on disk and
   /// GroupOptions::founding names no way to begin), conflict (the node belongs to another cluster
   /// than founding.cluster), data_missing, newer_format, storage_full, storage_failed, stopped,
@@ -384,6 +394,16 @@ class Node {
   /// TLS it does nothing. Blocks, so do not call it on the executor. After an error, which is one
   /// of check(), the old certificates stay.
   Result<void> reload_tls();
+
+  /// Opens the Unix socket `control` in the data directory, with mode 0600, and serves raftctl on
+  /// threads of its own. Destroy the result before the node. If the socket cannot be opened, the
+  /// node logs a warning, and the result is null. A Server calls this if
+  /// ServerOptions::control_socket is set.
+  ///
+  /// `raftctl backup` works only for the groups in `backup_groups`. Their machines must outlive the
+  /// result, even if the groups stop, because a backup may still be reading from them.
+  [[nodiscard]] std::unique_ptr<ControlSocket> open_control_socket(
+      std::vector<GroupId> backup_groups = {});
 
   /// The free bytes on the fullest disk of the log and NodeOptions::store_dirs, as of about a
   /// second ago. Absent: they cannot be told. A quota that statvfs(3) does not show counts only
