@@ -38,7 +38,8 @@ prints() { same "$("${@:2}")" "$1"; }
 # It increments a counter with the nodes and the token that the page has last given to the clients.
 keep_writing() {
   local count
-  for ((count = 1; ; ++count)); do
+  for ((count = $(wc -l <acknowledged) + 1; ; ++count)); do
+    [ ! -e client.stop ] || return 0
     # shellcheck source=/dev/null
     source client.settings
     prints $count kvctl incr writes --patience=4m
@@ -52,7 +53,7 @@ update_writer() {
   local before
   declare -p KV_URLS KV_CA KV_TOKEN >client.next && mv client.next client.settings
   if [ -z "${writer:-}" ]; then
-    : >acknowledged
+    : >>acknowledged
     keep_writing &
     writer=$!
   fi
@@ -61,6 +62,14 @@ update_writer() {
     kill -0 "$writer" || fail "the client has seen an error"
     sleep
   done
+}
+
+# The writer finishes its write first. The next update_writer starts it again.
+stop_writer() {
+  touch client.stop
+  wait "$writer" || fail "the client has seen an error"
+  rm client.stop
+  writer=
 }
 
 # follow PAGE HEADING runs the blocks under that heading, with hosts on loopback addresses.
@@ -117,7 +126,29 @@ expect_after_boot() {
   update_writer
 }
 
-served_by() { openssl s_client -connect "127.0.1.$1:6001" </dev/null 2>/dev/null | openssl x509; }
+# served_by HOST [PORT] prints the certificate.
+served_by() {
+  { openssl s_client -connect "127.0.1.$1:${2:-6001}" </dev/null 2>/dev/null || true; } | openssl x509
+}
+
+on_each_unit() {
+  local enabled
+  for enabled in hosts/*/*.enabled; do
+    (cd "${enabled%/*}" && systemctl "$1" "$(basename "$enabled" .enabled)")
+  done
+}
+
+# Turns the cluster into one that has never had tokens or TLS.
+make_insecure() {
+  stop_writer
+  on_each_unit stop
+  rm -f {.,hosts/*/etc/kvserver}/{*.pem,*.key,tokens}
+  sed -i -E '/^(tls-|token-file|join-token-file)/d; 1i insecure = true' hosts/*/etc/kvserver/*.conf
+  on_each_unit start
+  KV_CA='' KV_TOKEN=''
+  update_writer
+  kvctl status --wait=4m >/dev/null
+}
 
 mkdir packages
 echo "$PWD/old/kvserver" >packages/kvserver_1_all.deb
@@ -162,6 +193,19 @@ done
 expect_after_boot '1@1 3@4 6@6'
 
 follow chores.md 'Check a backup'
+expect_after_boot '1@1 3@4 6@6'
+
+make_insecure
+follow chores.md 'Add tokens'
+for n in 1 4 6; do
+  same "$(KV_TOKEN='' kvctl get name --urls=127.0.1.$n:6001 2>/dev/null || echo $?)" 6
+done
+stop_writer
+follow chores.md 'Add TLS'
+for member in 1@1 3@4 6@6; do
+  for port in 6001 7000; do served_by "${member#*@}" $port | cmp - "node-${member%@*}.pem"; done
+done
+same "$(grep -l insecure hosts/*/etc/kvserver/*.conf)" ''
 expect_after_boot '1@1 3@4 6@6'
 
 same "$(cat followed-chores.md)" "$(sed -n 's/^##* //p' "$repository/docs/server/chores.md")"

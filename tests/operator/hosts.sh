@@ -50,6 +50,7 @@ systemctl() {
   case ${*:1:$#-1} in
     'enable --now') touch "$unit.enabled" && start_unit "$unit" ;;
     'disable --now') rm "$unit.enabled" && stop_unit "$unit" ;;
+    start) start_unit "$unit" ;;
     stop) stop_unit "$unit" ;;
     restart) stop_unit "$unit" && start_unit "$unit" ;;
     reload) kill -HUP "$(cat "$unit.pid")" ;;
