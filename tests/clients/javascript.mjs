@@ -6,6 +6,7 @@ import http from "node:http";
 import { createServer } from "node:net";
 import { join } from "node:path";
 import { test } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
 import { Cache } from "../../kvserver/clients/cache.mjs";
 import Store from "../../kvserver/clients/keyv.mjs";
 
@@ -295,6 +296,63 @@ test("one caller's abort does not end another's fill", async () => {
   await assert.rejects(first, { name: "AbortError" });
   await cache.delete("fill/js/followed");
   assert.equal(String(await second), "second");
+});
+
+// Starts a server that never answers the key "slow", and answers "burst" once 8 calls wait.
+// Leaves `own` with 8 idle connections to it.
+async function pooled(context, own) {
+  const waiting = [];
+  const front = await proxy(context, (request, response) => {
+    if (request.url.includes("slow")) return new Promise(() => {});
+    waiting.push(response);
+    if (request.url.includes("one") || waiting.length === 8) {
+      for (const each of waiting.splice(0)) each.writeHead(204).end();
+    }
+    return once(response, "finish");
+  });
+  front.burst = () => {
+    own.nodes = [...front.cache.nodes];
+    return Promise.all(times(8, () => own.send("PUT", "burst", { timeout: 240 })));
+  };
+  await front.burst();
+  return front;
+}
+
+test("a silent node leaves the connections to other nodes alone", async (context) => {
+  const own = new Cache({ patience: 0, timeout: 0.5 });
+  const [other, silent] = [await pooled(context, own), await pooled(context, own)];
+  await assert.rejects(own.get("slow"), /timed out/);
+  await other.burst();
+  await silent.burst();
+  assert.deepEqual([other.connections, silent.connections], [8, 16]);
+});
+
+test("a slow request among healthy ones closes only its own connection", async (context) => {
+  // The clock stands still, so that a pause of a busy machine does not look like a silent node.
+  performance.now = () => 0;
+  context.after(() => delete performance.now);
+  const own = new Cache({ patience: 0, timeout: 0.5 });
+  const front = await pooled(context, own);
+  let isOver = false;
+  const slow = assert.rejects(own.get("slow"), /timed out/).finally(() => isOver = true);
+  while (!isOver) {
+    await own.send("PUT", "one", { timeout: 240 });
+    await sleep(20);
+  }
+  await slow;
+  await front.burst();
+  assert.equal(front.connections, 9);
+});
+
+test("an abort closes only the call's own connection", async (context) => {
+  const own = new Cache({ patience: 0, timeout: 240 });
+  const [front, stop] = [await pooled(context, own), new AbortController()];
+  const slow = own.get("slow", { signal: stop.signal });
+  while (front.requests.length === 8) await sleep(20);
+  stop.abort();
+  await assert.rejects(slow, { name: "AbortError" });
+  await front.burst();
+  assert.equal(front.connections, 9);
 });
 
 test("a blocked event loop does not make a node seem silent", async () => {

@@ -99,6 +99,29 @@ def a_closed_idle_connection_keeps_the_node(client: Client) -> None:
         same(*(each.headers["Idempotency-Key"] for each in first.requests[-2:]))
 
 
+@needs("burst")
+def a_retry_avoids_connections_that_went_silent_together(client: Client) -> None:
+    """A firewall forgets the open connections, and passes new ones."""
+    all_are_open, forgotten, lost = threading.Event(), set(), []
+
+    def serve(exchange: Exchange) -> None:
+        if exchange.client_address in forgotten:
+            lost.append(exchange.path)
+            exchange.rfile.read()
+            return
+        if len(front.requests) >= 8:
+            all_are_open.set()
+        all_are_open.wait(PATIENCE)
+        answer_one(exchange)
+
+    with Front(client.node, serve) as front:
+        client.open(front.url, timeout=2)
+        same(client("burst", b"n", 8), [1] * 8)
+        forgotten.update(each.client_address for each in front.requests)
+        same([client("incr", b"n", 1, None) for _ in range(3)], [[1]] * 3)
+        same(len(lost), 1)
+
+
 @needs("sessions")
 def a_forgotten_name_is_replaced(client: Client) -> None:
     steps = [answer_one, lambda each: each.refuse(409, "session_expired", "unknown"), answer_one]
@@ -246,6 +269,7 @@ def only_an_unsent_call_is_not_applied(client: Client) -> None:
 CASES: list[Case] = [
     a_bad_gateway_is_retried, an_error_of_the_caller_keeps_the_node,
     a_closed_idle_connection_keeps_the_node, a_forgotten_name_is_replaced,
+    a_retry_avoids_connections_that_went_silent_together,
     a_deadline_may_be_below_a_second, a_long_poll_outlasts_the_timeout,
     a_silent_first_node_costs_little, a_slow_cluster_is_served, a_large_upload_is_not_cut_short,
     a_watch_outlasts_an_outage, concurrent_calls_count_once,
