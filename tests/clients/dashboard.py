@@ -97,8 +97,20 @@ def a_token_for_one_prefix_lists_follows_and_saves(visit: Visit) -> None:
         same(browser.text("dialog[open]"), "")
 
 
+def a_size_has_one_suffix(visit: Visit) -> None:
+    sizes = {1010: "1,010 B", 1536: "1.5 KiB", 1023 << 10: "1,023 KiB",
+             (1000 << 10) - 100: "1,000 KiB"}
+    for number, size in enumerate(sizes):
+        key = f"pub/size/{number}"
+        visit.put(key, "v" * (size - 128 - len(key)))  # The list counts each key's overhead.
+    visit.browser.open(f"http://{visit.node.http}/ui#pub/size/")
+    visit.browser.wait(lambda: visit.browser.text("#keys").count("no ttl") == len(sizes),
+                       "the keys are listed")
+    same([shown for shown in sizes.values() if shown not in visit.browser.text("#keys")], [])
+
+
 CASES = [it_works_behind_a_proxy_with_a_path, it_asks_for_no_token_while_one_prefix_may_be_read,
-         a_token_for_one_prefix_lists_follows_and_saves]
+         a_token_for_one_prefix_lists_follows_and_saves, a_size_has_one_suffix]
 
 
 def main(kvserver: str, *only: str) -> str | int:

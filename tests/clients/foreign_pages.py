@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
-"""foreign_pages.py KVSERVER: in Chromium, another origin's page cannot write by speculation."""
+"""foreign_pages.py KVSERVER: in Chromium, another origin's page cannot write by speculation, but
+a prerendered dashboard can read."""
 import contextlib
 import functools
 import http.server
@@ -39,6 +40,19 @@ def check(browser, node, site):
     same(node.ask("GET", "/v1/kv/kept").body, b"2")
 
 
+def check_prerender(node):
+    """Without TLS, a page from another machine sends only `Referer`, and no `Sec-Fetch-Site`."""
+    own, other = f"http://{node.http}/ui", f"http://{HOST}:1/ui"
+    read, write = "/v1/kv?key=kept", "/del?key=kept"
+    for target, headers, status in [(read, {"Sec-Fetch-Site": "same-origin"}, 200),
+                                    (read, {"Referer": own}, 200),
+                                    (read, {"Referer": other}, 403), (read, {}, 403),
+                                    (read, {"Sec-Fetch-Site": "none", "Referer": own}, 403),
+                                    (write, {"Sec-Fetch-Site": "same-origin"}, 403)]:
+        reply = node.ask("GET", target, headers={"Sec-Purpose": "prefetch;prerender", **headers})
+        same((target, headers, reply.status), (target, headers, status))
+
+
 def main(kvserver):
     if not shutil.which("chromedriver"):
         return skip("chromedriver is missing; tests/run --long installs it")
@@ -49,6 +63,7 @@ def main(kvserver):
         site = http.server.ThreadingHTTPServer((HOST, 0), files)
         threading.Thread(target=site.serve_forever, daemon=True).start()
         check(browser, cluster.nodes[0], f"http://{HOST}:{site.server_port}")
+        check_prerender(cluster.nodes[0])
     return 0
 
 
