@@ -354,7 +354,8 @@ class App {
     server_->start();
     caretaker_ = std::make_unique<Caretaker>(*cache_, counters_, requests_, log_);
     housekeeper_ = std::make_unique<Housekeeper>(
-        *cache_, bytes_below(data_ + "/kv") + bytes_below(data_ + "/snapshots"));
+        *cache_, bytes_below(data_ + "/kv") + bytes_below(data_ + "/snapshots"),
+        [this](const std::string& line) { log_.warning(line); });
     joining_ = std::make_unique<Joining>(options_, data_, contacts_, *node_, shutdown_, log_);
     shutdown_.watch({*node_, *cache_, *server_, counters_, *caretaker_, *housekeeper_});
   }

@@ -16,7 +16,9 @@
 #include <utility>
 #include <vector>
 
+#include <libraft/settings.hpp>
 #include "kvserver/kv/features.hpp"
+#include "kvserver/kv/machine.hpp"
 
 namespace kv {
 namespace {
@@ -125,8 +127,9 @@ SpareMemory::Next SpareMemory::repack() {
   return cursor_ && moved_ < margin_ ? Next::go_on : Next::trim;
 }
 
-Housekeeper::Housekeeper(Cache& cache, std::uint64_t stored_bytes)
-    : cache_(cache), backend_(cache.backend()), dead_space_(stored_bytes) {}
+Housekeeper::Housekeeper(Cache& cache, std::uint64_t stored_bytes,
+                         std::function<void(const std::string&)> warn)
+    : cache_(cache), backend_(cache.backend()), dead_space_(stored_bytes), warn_(std::move(warn)) {}
 
 void Housekeeper::start() {
   asio::co_spawn(backend_.executor(), tick(), asio::detached);
@@ -151,6 +154,7 @@ asio::awaitable<void> Housekeeper::tick() {
   options.frees_space = true;
   raft::Term led;
   std::optional<Index> awaited;  // The last log index when this node became leader.
+  bool has_set_limit = false;    // Until the data has been compared with that limit.
   raft::Duration pause = look_interval;
   for (;;) {
     co_await rest(std::exchange(pause, look_interval));
@@ -170,6 +174,13 @@ asio::awaitable<void> Housekeeper::tick() {
     // the user (former_bytes_max == 0) applies at once.
     const bool must_wait = awaited && cache_.limits().former_bytes_max != 0;
     const std::uint64_t limit = must_wait ? state.limit : cache_.limits().limit_for(state, version);
+    // Only this loop's next commands evict the excess, so it sees all of it. Before `awaited` it
+    // would see an old state, which may be larger.
+    if (state.limit != limit) {
+      has_set_limit = true;
+    } else if (!awaited && std::exchange(has_set_limit, false)) {
+      warn_of_excess(state);
+    }
     auto command = next_tick(state, store.now(), limit);
     // A new leader proposes one empty command, whose timestamp updates the clock by which the store
     // expires keys. That clock may be behind, because it stands still while the node is down.
@@ -179,6 +190,15 @@ asio::awaitable<void> Housekeeper::tick() {
     const auto applied = co_await backend_.propose(*std::move(command), options);
     if (applied) pause = std::min(9 * (std::chrono::steady_clock::now() - begun), pause_max);
   }
+}
+
+// A cache that is simply full may exceed its limit by up to `growth_step`.
+void Housekeeper::warn_of_excess(const State& state) const {
+  const bool is_above = state.limit != 0 && state.bytes > state.limit + growth_step;
+  if (!warn_ || !is_above || state.expiring == 0 || state.full != 0) return;
+  warn_(std::to_string(state.bytes) +
+        " bytes of data exceed --max-data=" + raft::format_size(state.limit) +
+        ", so keys with a ttl are evicted; to keep them, stop the nodes and raise the limit");
 }
 
 // Proposes commands that report this node's reads to the eviction policy, but only while the data

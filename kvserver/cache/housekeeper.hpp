@@ -8,7 +8,9 @@
 #include <algorithm>
 #include <boost/asio/awaitable.hpp>
 #include <cstdint>
+#include <functional>
 #include <optional>
+#include <string>
 
 #include "kvserver/cache/cache.hpp"
 
@@ -87,8 +89,9 @@ class SpareMemory {
 class Housekeeper {
  public:
   /// `cache` must outlive this object. `stored_bytes` is the total size of the store and snapshot
-  /// files.
-  Housekeeper(Cache& cache, std::uint64_t stored_bytes);
+  /// files. `warn` takes a line for the log.
+  Housekeeper(Cache& cache, std::uint64_t stored_bytes,
+              std::function<void(const std::string&)> warn = {});
 
   void start();
   void stop() { has_stopped_ = true; }
@@ -100,6 +103,7 @@ class Housekeeper {
   boost::asio::awaitable<void> watch_space();
   boost::asio::awaitable<void> reclaim_memory();
   boost::asio::awaitable<void> watch_contact();
+  void warn_of_excess(const State& state) const;
   bool is_short() const;
   bool needs_space(std::uint64_t live_bytes) const;
   boost::asio::awaitable<void> rest(raft::Duration pause);
@@ -107,6 +111,7 @@ class Housekeeper {
   Cache& cache_;
   Backend& backend_;
   DeadSpace dead_space_;
+  const std::function<void(const std::string&)> warn_;
   bool has_stopped_ = false;
 };
 
