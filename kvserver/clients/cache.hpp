@@ -96,10 +96,10 @@ inline std::string or_variable(const std::string& given, const char* variable) {
 }
 
 // Returns `path` for a message, unless it may be a key or token in place of its file's path.
-inline std::string shown_path(const std::string& path) {
+inline std::string shown_path(const std::string& path, const std::string& setting) {
   const std::string first = path.substr(0, path.find('/', path.find_first_not_of('/')));
   const bool is_path = path.size() < 16 || ::access(first.c_str(), F_OK) == 0;
-  return is_path ? path : "(not shown, since it may be a secret)";
+  return is_path ? path : "(not shown, since it may be a secret; check " + setting + ")";
 }
 
 // Returns the decoded value of a query's parameter.
@@ -318,10 +318,10 @@ class TlsConnection final : public Connection {
     SSL_CTX_set_min_proto_version(context->native_handle(), TLS1_2_VERSION);
     context->set_verify_mode(asio::ssl::verify_peer);
     error_code error;
-    const auto check = [&](const std::string& what, const std::string& file) {
+    const auto check = [&](const std::string& what, const std::string& file, const char* setting) {
       if (!error) return;
       const std::string why = std::ifstream(file) ? error.message() : "it cannot be read";
-      throw std::invalid_argument(what + " " + shown_path(file) + " is unusable: " + why);
+      throw std::invalid_argument(what + " " + shown_path(file, setting) + " is unusable: " + why);
     };
     if (files.ca.empty()) context->set_default_verify_paths(error);
     if (!files.ca.empty()) {
@@ -330,13 +330,13 @@ class TlsConnection final : public Connection {
       X509_VERIFY_PARAM_set_flags(SSL_CTX_get0_param(context->native_handle()),
                                   X509_V_FLAG_PARTIAL_CHAIN);
     }
-    check("the CA", files.ca);
+    check("the CA", files.ca, "ca or KV_CA");
     if (!files.cert.empty()) {
       context->use_certificate_chain_file(files.cert, error);
-      check("the certificate", files.cert);
+      check("the certificate", files.cert, "cert or KV_CERT");
       const std::string& key = files.key.empty() ? files.cert : files.key;
       context->use_private_key_file(key, asio::ssl::context::pem, error);
-      check("the key", key);
+      check("the key", key, "key or KV_KEY");
     }
     return [context] { return std::make_unique<TlsConnection>(*context); };
   }
@@ -1335,7 +1335,8 @@ class Cache {
     read.files = {or_variable(given.ca, "KV_CA"), or_variable(given.cert, "KV_CERT"),
                   or_variable(given.key, "KV_KEY")};
     if (read.files.cert.empty() && !read.files.key.empty()) {
-      throw std::invalid_argument("the key " + cache_detail::shown_path(read.files.key) +
+      throw std::invalid_argument("the key " +
+                                  cache_detail::shown_path(read.files.key, "key or KV_KEY") +
                                   " is given without a certificate");
     }
     read.token = read_token(given);
@@ -1356,7 +1357,8 @@ class Cache {
     if (has_prefix(text, "\xef\xbb\xbf")) text.erase(0, 3);  // The byte order mark.
     std::string token = cache_detail::trimmed(text);
     if (token.empty() && !file.empty()) {
-      throw std::invalid_argument("the token file " + cache_detail::shown_path(file) +
+      throw std::invalid_argument("the token file " +
+                                  cache_detail::shown_path(file, "token_file or KV_TOKEN_FILE") +
                                   " is empty or cannot be read");
     }
     const auto is_blank = [](unsigned char byte) { return byte <= ' ' || byte == 0x7f; };

@@ -232,8 +232,10 @@ def _may_be_secret(path: str) -> bool:
     return len(os.fsencode(path)) >= 16 and not os.path.exists(first)
 
 
-def _shown(path: str) -> str:
-    return "(not shown, since it may be a secret)" if _may_be_secret(path) else path
+def _shown(path: str, option: str) -> str:
+    if not _may_be_secret(path):
+        return path
+    return f"(not shown, since it may be a secret; check {option} or KV_{option.upper()})"
 
 
 def _file_setting(argument: Path | None, variable: str) -> str:
@@ -1035,14 +1037,14 @@ class Cache:
     def _tls(self) -> ssl.SSLContext:
         # gevent replaces the class, and a context from before its patch no longer works.
         if not isinstance(self._context, ssl.SSLContext):
-            what = f"the CA {_shown(self._ca)}"
+            what = f"the CA {_shown(self._ca, 'ca')}"
             try:
                 context = ssl.create_default_context(cafile=self._ca or None)
                 if self._ca:  # The cluster's CA may be an intermediate one.
                     context.verify_flags |= _X509_V_FLAG_PARTIAL_CHAIN
                 if self._cert:
-                    what = (f"the client certificate {_shown(self._cert)} "
-                            f"with its key {_shown(self._key)}")
+                    what = (f"the client certificate {_shown(self._cert, 'cert')} "
+                            f"with its key {_shown(self._key, 'key')}")
                     context.load_cert_chain(self._cert, self._key or None)
             except OSError as error:
                 raise ValueError(f"cannot load {what}: {error}") from error
@@ -1058,7 +1060,7 @@ class Cache:
                     self._file_token = file.read().strip() or self._file_token
             except OSError as error:
                 if not self._file_token:
-                    error.filename = _shown(self._token_file)
+                    error.filename = _shown(self._token_file, "token_file")
                     raise ValueError(f"cannot read the token file: {error}") from error
             token = self._file_token
         elif not token:

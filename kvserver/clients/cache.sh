@@ -78,13 +78,13 @@ send() {
   return 1
 }
 
-# Sets `_file` to the path $1, unless that may be a key or token in place of its file's path.
+# Sets `_file` to the path in the variable $1, unless that may be a key or token in place of a path.
 # Programs get the placeholder too, since they would quote the secret in their errors.
 cache_path() {
   local LC_ALL=C
-  _file=$1
-  [[ ${#1} -lt 16 || $1 == pkcs11:* || ($1 =~ ^/*[^/]* && -e ${BASH_REMATCH[0]}) ]] ||
-    _file="(not shown, since it may be a secret)"
+  _file=${!1:-}
+  [[ ${#_file} -lt 16 || $_file == pkcs11:* || ($_file =~ ^/*[^/]* && -e ${BASH_REMATCH[0]}) ]] ||
+    _file="(not shown, since it may be a secret; check $1)"
 }
 
 # Leaves the reason in `value` if a setting is unusable.
@@ -95,7 +95,7 @@ cache_read_settings() {
   if [ -z "$token" ] && [ -n "${KV_TOKEN_FILE:-}" ]; then
     # A rewrite leaves the file empty or absent for a moment, and a subshell remembers no token.
     for _try in {1..40}; do
-      cache_path "$KV_TOKEN_FILE"
+      cache_path KV_TOKEN_FILE
       token=$(cat -- "$_file" 2>/dev/null) && [ -n "$token" ] && break
       sleep 0.05
     done
@@ -112,13 +112,13 @@ cache_read_settings() {
     if [ -n "$token" ] && grep -qsi authorization: "$_file"; then _curlrc=$_file; fi
     break
   done
-  cache_path "${KV_CA:-}"
+  cache_path KV_CA
   [ -z "$_file" ] || scheme=https tls+=(--cacert "$_file")
-  cache_path "${KV_CERT:-}"
+  cache_path KV_CERT
   [ -z "$_file" ] || scheme=https tls+=(--cert "${_file//:/\\:}")
   # Without a certificate, a KV_KEY that names no PEM file is a variable of the script's own.
   if [ -n "${KV_KEY:-}" ] && [ -n "${KV_CERT:-}" ]; then
-    cache_path "$KV_KEY"
+    cache_path KV_KEY
     tls+=(--key "$_file")
   elif [ -f "${KV_KEY:-}" ] && grep -qs -e -----BEGIN -- "$KV_KEY"; then
     value="a client key (KV_KEY) needs its certificate (KV_CERT)"

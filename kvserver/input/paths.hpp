@@ -1,12 +1,18 @@
-// Keeps a key or token out of messages when the user has given it in place of its file's path.
+// Paths in messages: hides a key or token that the user has given in place of its file's path, and
+// quotes the words of an advised command.
 #pragma once
 
 #include <string>
+#include <string_view>
 
 namespace kv::input {
 
 /// Returns `path` if it has fewer than 16 bytes, or begins with a folder or file that exists.
 /// Otherwise returns a placeholder. The root does not count, since base64 may begin with a slash.
-std::string shown_path(const std::string& path);
+/// The placeholder names `setting`, which may be empty only if the message names it elsewhere.
+std::string shown_path(const std::string& path, std::string_view setting);
+
+/// Returns `word` as one argument of a shell command. A plain word gets no quotes.
+std::string quoted_for_shell(const std::string& word);
 
 }  // namespace kv::input

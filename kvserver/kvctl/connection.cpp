@@ -47,7 +47,8 @@ void reject_without_quoting(const Arguments& arguments, const std::string& messa
     const std::string file = setting(arguments, option, name);
     std::error_code ignored;
     if (file.empty() || std::filesystem::exists(file, ignored)) continue;
-    if (message.find(cache_detail::shown_path(file)) == std::string::npos) continue;
+    // If the message hides the path, it names the variable.
+    if (message.find(file) == message.npos && message.find(name) == message.npos) continue;
     throw Failure(Exit::usage,
                   std::string("--") + option + " or " + name + " names no file that can be read");
   }

@@ -17,6 +17,7 @@
 #include <utility>
 #include <vector>
 
+#include "kvserver/input/paths.hpp"
 #include "kvserver/process/exit_code.hpp"
 
 namespace kv {
@@ -55,7 +56,8 @@ Failure check_owner(const std::string& folder) {
     const int needed = R_OK | W_OK | (fs::is_directory(path, error) ? X_OK : 0);
     if (::access(path.c_str(), needed) == 0 || errno == ENOENT) continue;
     Failure failure = cannot("use", path, errno);
-    failure.text += "; as root, run: chown -R " + user_name(::geteuid()) + " " + folder;
+    failure.text += "; as root, run: chown -R " + input::quoted_for_shell(user_name(::geteuid())) +
+                    " " + input::quoted_for_shell(folder);
     return failure;
   }
   return {};
@@ -178,12 +180,13 @@ Failure prepare_data_folder(const std::string& path) {
   const int needed = W_OK | X_OK | (is_there ? R_OK : 0);
   if (::access(present.c_str(), needed) != 0) return cannot("write to", present, errno);
   if (!is_there) return {};
-  const std::string advice = "give this node a folder of its own, such as --data=" + path + "/kv";
+  const std::string advice =
+      "give this node a folder of its own, such as --data=" + input::quoted_for_shell(path + "/kv");
   const bool is_open = (facts.st_mode & S_IWOTH) != 0;
   if (is_open && has_modes(path)) {
     return {exit_code::permission, "every user may write to " + path +
-                                       "; take that away with chmod o-w " + path + ", or " +
-                                       advice};
+                                       "; take that away with chmod o-w " +
+                                       input::quoted_for_shell(path) + ", or " + advice};
   }
   if (Failure failure = check_owner(path)) return failure;
   if (content_of(path) == FolderContent::other_files) {
@@ -202,7 +205,7 @@ Failure refuse_foreign_folder(const std::string& path) {
   return {exit_code::permission, "the data in " + path + " belongs to the user " + owner +
                                      ", who could not use the files that this command writes; "
                                      "run it after: runuser -u " +
-                                     owner + " --"};
+                                     input::quoted_for_shell(owner) + " --"};
 }
 
 Failure check_move(const std::string& path) {

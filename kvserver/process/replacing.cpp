@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <array>
-#include <boost/algorithm/string/replace.hpp>
 #include <boost/asio/co_spawn.hpp>
 #include <boost/asio/detached.hpp>
 #include <boost/asio/io_context.hpp>
@@ -20,6 +19,7 @@
 
 #include <libraft/offline.hpp>
 #include "kvserver/http/client.hpp"
+#include "kvserver/input/paths.hpp"
 #include "kvserver/kv/command.hpp"
 #include "kvserver/kv/store_choice.hpp"
 #include "kvserver/process/exit_code.hpp"
@@ -198,14 +198,6 @@ std::string folder_for_old_files(const std::string& data) {
   return folder;
 }
 
-std::string quoted_for_shell(const std::string& word) {
-  const bool is_plain = !word.empty() && std::ranges::all_of(word, [](unsigned char byte) {
-    return std::isalnum(byte) != 0 ||
-           std::string_view("-_=/.,:@+%").find(static_cast<char>(byte)) != std::string_view::npos;
-  });
-  return is_plain ? word : "'" + boost::replace_all_copy(word, "'", "'\\''") + "'";
-}
-
 // Whether a replacement with the node's own flags would know the HTTP address of another member.
 // Returns nothing if that depends on a log that the node still holds open, but could not load.
 std::optional<bool> knows_member(const Options& options, const FailedNode& node) {
@@ -358,7 +350,8 @@ std::string replacement_advice(const Options& options, const FailedNode& node) {
             ", or by hand, as the owner of the data: ";
   }
   for (std::size_t at = 0; at < words.size(); ++at) {
-    text += at == 0 ? quoted_for_shell(words[at]) + " replace" : " " + quoted_for_shell(words[at]);
+    const std::string word = input::quoted_for_shell(words[at]);
+    text += at == 0 ? word + " replace" : " " + word;
   }
   if (!knows.has_value()) text += "; add --join=HOST:PORT if the log is unreadable";
   if (!knows.value_or(false)) text += "; HOST:PORT is the --http address of a running member";

@@ -243,12 +243,14 @@ def bad_settings_are_refused(client: Client) -> None:
 
 def a_secret_in_place_of_its_path_is_not_printed(client: Client) -> None:
     key = (client.cluster.folder / "node.key").read_text()
-    for variables, settings in [({"KV_TOKEN_FILE": ADMIN}, {"token": None}),
-                                ({"KV_TOKEN_FILE": f"/{ADMIN}/b="}, {"token": None}),
-                                ({}, {"cert": client.ca, "key": key}), ({}, {"cert": key})]:
+    for name, variables, settings in [
+            (b"KV_TOKEN_FILE", {"KV_TOKEN_FILE": ADMIN}, {"token": None}),
+            (b"KV_TOKEN_FILE", {"KV_TOKEN_FILE": f"/{ADMIN}/b="}, {"token": None}),
+            (b"KV_KEY", {}, {"cert": client.ca, "key": key}), (b"KV_CERT", {}, {"cert": key}),
+            (b"KV_CA", {"KV_TOKEN_FILE": ADMIN, "KV_TOKEN": ADMIN}, {"ca": key})]:
         client.start(**variables)
         answer = client.open(patience=0, **settings) or client("get", b"key")
-        fails(answer, 0, None, "no")
+        fails(answer, 0, None, "no", name)
         for secret in (ADMIN, key.splitlines()[1][:30]):
             expect(secret.encode() not in answer.message, f"{answer.message!r} has the secret")
 

@@ -1,5 +1,6 @@
 """Catches a key or token that reaches a log or the network in clear text, and a leaked key that
 the manual's steps do not shut out."""
+import re
 import select
 import signal
 import socket
@@ -53,20 +54,28 @@ def test_a_secret_in_place_of_its_path_is_not_printed(node):
     def is_silent(*words, code=2, **variables):
         output = output_of(node, *words, code=code, **files | variables)
         expect(ADMIN not in output and key.splitlines()[1][:30] not in output, output)
+        return output
+
+    def expect_only(flag, output):
+        hiding = "".join(line for line in output.splitlines() if "not shown" in line)
+        expect(re.findall(r"--[a-z][a-z-]+", hiding.replace("--help", "")) == [f"--{flag}"], output)
 
     check = ["--check-config", *node.all_flags()]
     for flag, secret in [("tls-key", key), ("http-key", key), ("tls-cert", key),
+                         ("http-cert", key), ("tls-ca", key), ("join-ca", key),
                          ("token-file", f"admin {ADMIN}"), ("token-file", f"~{ADMIN}"),
                          ("join-token-file", ADMIN), ("join-token-file", f"/{ADMIN}/b=")]:
         variable = {"KVSERVER_" + flag.upper().replace("-", "_"): secret}
-        is_silent(*node.all_flags(), "--bootstrap", **variable)
-        is_silent(*check, f"--{flag}", secret)
+        expect_only(flag, is_silent(*node.all_flags(), "--bootstrap", **variable))
+        if flag.endswith("-ca"):  # A CA is no secret, so other messages show its setting's value.
+            continue
+        expect_only(flag, is_silent(*check, f"--{flag}", secret))
         is_silent(*check, f"--{flag}=absent", **variable)
         is_silent("--print-config", code=0, **variable)
     write(node, "config", f"token-file = {ADMIN}#1\n")
-    is_silent(*check, "--config=config")
-    is_silent(*check, "--token-file=admin", ADMIN)
-    is_silent("bench", node.http, f"--token-file={ADMIN}")
+    expect_in(is_silent(*check, "--config=config"), "so token-file is (not shown")
+    expect_only("token-file", is_silent(*check, "--token-file=admin", ADMIN))
+    expect_only("token-file", is_silent("bench", node.http, f"--token-file={ADMIN}"))
     for path in ("mistyped", f"{node.folder}/no/such/file", "./a-long-and-mistyped-name"):
         for flag in ("token-file", "tls-key"):
             expect_in(output_of(node, *check, f"--{flag}={path}", code=2, **files), path)
