@@ -130,7 +130,9 @@ Answer batch(Service& service, Call& call, Job job) {
   call.reading();
   co_await job.reserve(call.request.body.size(), Job::Use::proposal);
   json::monotonic_resource arena;
-  const json::value body = parse_body(call.request.body, &arena);
+  static const std::string advice =
+      "; a batch has at most " + std::to_string(operations_max) + " operations";
+  const json::value body = parse_body(call.request.body, &arena, advice);
   const std::size_t size = body.is_array() ? body.get_array().size() : 0;
   if (size == 0 || size > operations_max) {
     throw bad_request("a batch is an array of 1 to " + std::to_string(operations_max) +

@@ -128,14 +128,14 @@ std::size_t count_fields(const json::value& value) {
   return count;
 }
 
-json::value parse_body(std::string_view body, json::storage_ptr memory) {
+json::value parse_body(std::string_view body, json::storage_ptr memory, std::string_view advice) {
   // More values than a request can have would only cost time: the names of an object may be chosen
   // so that each is compared with all others.
   constexpr std::size_t commas_max = 8 * operations_max;
   const Signs signs = count_signs(body);
   if (signs.commas > commas_max) {
-    throw bad_request("the body has too many values; a batch has at most " +
-                      std::to_string(operations_max) + " operations");
+    throw bad_request("the body has too many values: more than " + std::to_string(commas_max) +
+                      std::string(advice));
   }
   const std::string_view text = input::without_bom(body);
   boost::system::error_code error;

@@ -27,7 +27,9 @@ const boost::json::value* member_of(const boost::json::object& object, std::stri
 std::string scalar_text(const boost::json::value& value);
 
 // These throw bad_request.
-boost::json::value parse_body(std::string_view body, boost::json::storage_ptr memory = {});
+/// `advice` ends the refusal of a body that has too many values.
+boost::json::value parse_body(std::string_view body, boost::json::storage_ptr memory = {},
+                              std::string_view advice = {});
 /// An object without other members than these: a misspelt one must not be taken for an absent one.
 const boost::json::object& object_with(const boost::json::value& value,
                                        std::initializer_list<std::string_view> names);

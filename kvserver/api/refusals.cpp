@@ -46,7 +46,7 @@ Problem problem_of(raft::Errc error, const Attempt& attempt) {
     case Errc::invalid_argument:
       return bad_request("the cluster cannot do this");
     case Errc::too_large:
-      return too_large(413, "the command exceeds the limit of the log");
+      return too_large(413, "the keys and values of a batch have at most about 4MiB");
     case Errc::timed_out:
       return {ProblemCode::timeout, "no answer within the deadline"};
     case Errc::removed:

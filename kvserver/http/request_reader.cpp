@@ -320,7 +320,10 @@ std::size_t RequestReader::read_body(std::string_view bytes) {
       error == http::error::need_more && bytes.size() - used > unfinished_bytes_max;
   if (error == http::error::body_limit) {
     fail(body_too_large(limits_, parser_->request.target));
-  } else if (is_endless || (error && error != http::error::need_more)) {
+  } else if (is_endless || error == http::error::header_limit) {
+    fail(bad_request("a chunk's size line and the trailers each have at most " +
+                     format_size(unfinished_bytes_max)));
+  } else if (error && error != http::error::need_more) {
     fail(bad_request("the chunked body is malformed"));
   }
   return used;

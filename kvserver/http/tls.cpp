@@ -68,7 +68,7 @@ raft::Result<void> load_pem(std::string_view what, const std::string& file, Load
 }
 
 raft::Result<void> load_authority(context& tls, const std::string& file) {
-  return load_pem("authority", file, [&](auto& error) { tls.load_verify_file(file, error); });
+  return load_pem("CA", file, [&](auto& error) { tls.load_verify_file(file, error); });
 }
 
 // `tls` has loaded the file `certificate`.

@@ -151,7 +151,7 @@ TEST_CASE("a member whose log is gone is refused, whatever it is told to begin w
   const auto without = raft::Node::open(context, options);
   REQUIRE_FALSE(without);
   CHECK(without.code() == Errc::data_missing);
-  CHECK(without.error().detail.find("is missing beside the identity") != std::string::npos);
+  CHECK(without.error().detail.find("although this node has run before") != std::string::npos);
 
   std::filesystem::remove_all(log);
   std::filesystem::rename(folder.path() + "/elsewhere", log);

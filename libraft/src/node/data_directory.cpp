@@ -111,7 +111,7 @@ Result<void> DataDirectory::check_log_is_there() const {
   return Error{
       Errc::data_missing,
       "the log " + log_folder() +
-          " is missing beside the identity of a node that has begun; bring it back (is its "
+          " is missing, although this node has run before; bring it back (is its "
           "disk mounted?), or remove this member from the cluster, empty the directory and "
           "let the node join again"};
 }

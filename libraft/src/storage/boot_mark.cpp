@@ -58,9 +58,7 @@ Result<void> check_boot(const KvEngine& engine, BootNumber beginning) {
   if (!mark) return mark.error();
   // A process that ended here has marked the log but not the identity.
   if (mark->value > beginning.value) {
-    return mismatch("the identity is older than the log: it is before start " +
-                    std::to_string(beginning.value) + " of this node, the log at " +
-                    std::to_string(mark->value));
+    return mismatch("the file `identity` is older than the log");
   }
   if (mark->value + 1 < beginning.value) {
     return mismatch("the log has lost its end: its newest files are of start " +

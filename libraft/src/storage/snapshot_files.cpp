@@ -126,8 +126,9 @@ Result<std::optional<SnapshotInfo>> SnapshotFiles::recover(const Predicate& belo
     Result<SnapshotInfo> verified = verify_snapshot(files_, name);
     if (!verified) return verified.error();
     if (verified->meta.last != **newest) {
-      return Error{Errc::corrupt, "snapshot " + files_.path_of(name) + ": it is of entry " +
-                                      to_string(verified->meta.last)};
+      return Error{Errc::corrupt,
+                   "snapshot " + files_.path_of(name) + ": its content ends at entry " +
+                       to_string(verified->meta.last) + ", which does not match its name"};
     }
     // An earlier process may have renamed the file without syncing the folder. The log must not be
     // compacted before the name is durable.

@@ -220,7 +220,7 @@ std::optional<Comparisons::Finding> Comparisons::finish_own(Round& round, Instan
   // overwritten the state during the dispute. The operator may have meant the old state. Reporting
   // no digest rejects the declaration.
   if (own && round.collected.trusted == core_.id() && standing_ == StateStanding::replaced) {
-    own = Error{Errc::conflict, "it was replaced during the dispute; trust the node it came from"};
+    own = Error{Errc::conflict, "it was replaced during the split; trust the node it came from"};
   }
   round.progress_at = now;
   round.collected.digests[core_.id()] = own ? std::optional(*own) : std::nullopt;

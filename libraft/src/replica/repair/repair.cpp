@@ -74,7 +74,7 @@ void Repair::answer_trust_requests() {
       requests_.answer(*ticket,
                        Error{Errc::conflict,
                              node + detail::phrase::gave_no_digest +
-                                 ": it has no state, or one that was replaced during the dispute"});
+                                 ": it has no state, or one that was replaced during the split"});
     } else if (!trust_result.has_digest) {
       requests_.answer(*ticket,
                        Error{Errc::unknown_outcome, "this node has no digest of " + node +
@@ -138,7 +138,7 @@ void Repair::accept_received() {
 /// as corrupt takes it out of service and starts healing, which makes the backup.
 void Repair::withdraw_if_disputed() {
   if (!is_disputed(comparisons_.standing()) || !context_.options.integrity.heal) return;
-  const Error why{Errc::corrupt, "its state is in dispute, and the log no longer follows it"};
+  const Error why{Errc::corrupt, "its state is part of a split, and the log no longer follows it"};
   context_.machine.handle(lifecycle::TroubleFound{why, true});
 }
 

@@ -90,12 +90,12 @@ void Reception::answered(Connection& connection, Proof proof) {
   const bool is_beside = hello.purpose == Purpose::control && control_.is_heard(hello.node);
   if (proof == Proof::given || (proof == Proof::unknown && !is_beside)) return judge(connection);
   const auto refused = environment_.handler().judge(hello, false);
-  connection.refuse(refused.value_or(
-      Refused{Refusal::wrong_node,
-              {},
-              {},
-              "node " + to_string(hello.node) + " is connected, or says at " +
-                  control_.named_address_of(hello) + " that this connection is not its own"}));
+  connection.refuse(
+      refused.value_or(Refused{Refusal::wrong_node,
+                               {},
+                               {},
+                               "another process is already node " + to_string(hello.node) +
+                                   ", whose address is " + control_.named_address_of(hello)}));
 }
 
 void Reception::judge(Connection& connection) {
