@@ -1,4 +1,4 @@
-"""Runs the linters on a small project without history, with unity builds and a precompiled header.
+"""Runs the linters on a small project with unity builds and a precompiled header.
 
 Catches a linter that passes because it checks nothing, and a clean result that outlives a change.
 """
@@ -18,19 +18,21 @@ target_compile_definitions(sample PRIVATE ANSWER=42)
 target_precompile_headers(sample PRIVATE <cstddef>)
 set_target_properties(sample PROPERTIES UNITY_BUILD ON)
 """
+EXEMPT = "tests/lint/*\ntests/tidy/*\nkvserver/old.?pp\n"
 
 
 def half(name):
     return f"inline double {name}(int n) {{ return n / 2 * 1.0; }}\n"
 
 
-class Lint(unittest.TestCase):
+class Project(unittest.TestCase):
     def setUp(self):
         self.root = Path(tempfile.mkdtemp(prefix="lint test "))
         self.addCleanup(shutil.rmtree, self.root)
-        for name in (".clang-tidy", ".flake8", "tests/lint/run", "tests/tidy/project_files.py"):
+        for name in (".clang-tidy", ".flake8", "tests/lint/run", "tests/lint/changed",
+                     "tests/tidy/project_files.py"):
             self.write(name, (SOURCE / name).read_text())
-        self.write("tests/lint/exempt", "tests/lint/run\ntests/tidy/*\nkvserver/old.*\n")
+        self.write("tests/lint/exempt", EXEMPT + "kvserver/old.sh\n")
         self.write("CMakeLists.txt", PROJECT)
         self.write("kvserver/old.hpp", half("in_old_header") + "using Number = double;\n")
         self.write("kvserver/old.cpp", half("in_old_source"))
@@ -42,12 +44,14 @@ class Lint(unittest.TestCase):
         (self.root / name).parent.mkdir(parents=True, exist_ok=True)
         (self.root / name).write_text(text)
 
-    def lint(self, exit_code, *files):
-        result = subprocess.run(["python3", "tests/lint/run", *files], cwd=self.root,
+    def lint(self, exit_code, *files, script="run"):
+        result = subprocess.run(["python3", f"tests/lint/{script}", *files], cwd=self.root,
                                 text=True, capture_output=True)
         self.assertEqual(result.returncode, exit_code, result.stdout + result.stderr)
         return result.stdout + result.stderr
 
+
+class Lint(Project):
     def test_a_clean_result_holds_until_an_included_file_changes(self):
         self.assertIn("1 files checked", self.lint(0))
         self.assertEqual(len(list((self.root / "build/lint/clean").iterdir())), 1)
@@ -100,6 +104,64 @@ class Lint(unittest.TestCase):
 
     def test_a_mistyped_name_is_an_error(self):
         self.lint(2, "kvserver/nwe.cpp")
+
+
+class Changed(Project):
+    """The release has one finding, which shows whether all files are checked."""
+
+    def setUp(self):
+        super().setUp()
+        self.write("kvserver/released.sh", "echo $1\n")
+        self.write("kvserver/alone.hpp", "")
+        self.write("kvserver/used.hpp", "template <class T> T half(T n) { return n / 2; }\n")
+        self.write("kvserver/user.cpp", '#include "used.hpp"\nauto f() { return half(3); }\n')
+        self.write("kvserver/clean.sh", "")
+        self.write("tests/compat/releases.py", 'RELEASES = ["earlier", "last"]\n')
+        self.git("init")
+        self.commit()
+        self.git("tag", "last")
+
+    def git(self, *words):
+        subprocess.run(["git", "-c", "user.name=test", "-c", "user.email=test@localhost", *words],
+                       cwd=self.root, check=True, capture_output=True)
+
+    def commit(self):
+        self.git("add", ".")
+        self.git("commit", "--message=change")
+
+    def expect_findings_in(self, *names):
+        output = self.lint(1 if names else 0, script="changed")
+        found = [line[3:] for line in output.splitlines() if line.startswith("== ")]
+        self.assertCountEqual(found, [f"kvserver/{name}" for name in names], output)
+
+    def test_only_new_and_changed_files_are_checked(self):
+        self.expect_findings_in()
+        self.write("kvserver/committed.sh", "echo $1\n")
+        self.write("kvserver/alone.hpp", half("in_changed_header"))
+        self.commit()
+        self.write("kvserver/clean.sh", "echo $1\n")
+        self.write("kvserver/untracked.sh", "echo $1\n")
+        self.expect_findings_in("committed.sh", "alone.hpp", "clean.sh", "untracked.sh")
+
+    def test_a_changed_header_brings_the_sources_that_include_it(self):
+        self.write("kvserver/used.hpp", "template <class T> double half(T n) { return n / 2; }\n")
+        self.expect_findings_in("user.cpp")
+
+    def test_a_file_that_is_no_longer_exempt_is_checked(self):
+        self.write("tests/lint/exempt", EXEMPT)
+        self.expect_findings_in("old.sh")
+
+    def test_a_changed_configuration_brings_all_files(self):
+        for name in (".clang-tidy", ".flake8", "tests/lint/run"):
+            self.write(name, (SOURCE / name).read_text() + "# Changed.\n")
+            self.expect_findings_in("released.sh")
+            self.git("checkout", name)
+
+    def test_without_the_history_all_files_are_checked(self):
+        self.git("tag", "--delete", "last")
+        self.expect_findings_in("released.sh")
+        shutil.rmtree(self.root / ".git")
+        self.expect_findings_in("released.sh")
 
 
 if __name__ == "__main__":
