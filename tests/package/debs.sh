@@ -41,9 +41,15 @@ cd ../kvserver
 cmp "$source/kvserver/kvctl/kvctl.bash" usr/share/bash-completion/completions/kvctl
 cmp "$source/kvserver/clients/cache.hpp" usr/include/kvserver/cache.hpp
 [ -f usr/share/cmake/kvserver-client/kvserver-client-config.cmake ]
-for need in adduser procps libboost-program-options librocksdb libssl; do
+for need in adduser procps librocksdb libssl; do
   grep -q "^Depends: .*$need" DEBIAN/control
 done
+# Beside an older Boost, the server links Program_options statically and needs no package for it.
+if objdump --private-headers usr/bin/kvserver | grep 'NEEDED *libboost_program_options'; then
+  grep -q '^Depends: .*libboost-program-options' DEBIAN/control
+else
+  [ "$(grep -c '^Depends: .*libboost' DEBIAN/control)" = 0 ]
+fi
 unit=usr/lib/systemd/system/kvserver@.service
 grep -q '^ExecStart=/usr/bin/kvserver ' $unit
 grep -qx 'User=kvserver' $unit
