@@ -22,6 +22,7 @@ function(fuzz_target source)
   endif()
 endfunction()
 
+fuzz_target(control_fuzz.cpp raft_control raft_util)
 fuzz_target(core_fuzz.cpp raft_core raft_wire raft_protocol raft_util)
 fuzz_target(frames_fuzz.cpp raft_wire raft_protocol raft_util)
 fuzz_target(handshake_fuzz.cpp raft_wire raft_protocol raft_util)

@@ -1,1 +1,3 @@
-raft_layer(control QUICK TOGETHER SOURCES diagnosis.cpp metrics.cpp metrics_page.cpp USES raft_protocol raft_util)
+raft_layer(control QUICK TOGETHER
+  SOURCES advice.cpp channel.cpp diagnosis.cpp listener.cpp metrics.cpp metrics_page.cpp report.cpp request.cpp
+  USES raft_net raft_storage raft_protocol raft_util Threads::Threads)

@@ -44,6 +44,7 @@ class DataDirectory final : public replica::IdentityKeeper {
   std::optional<Error> final_error() const override RAFT_EXCLUDES(mutex_);
 
   storage::RocksEngine& engine() { return *engine_; }
+  const storage::PosixFiles& files() const { return *files_; }
   storage::PosixFiles& snapshots() { return *snapshots_; }
   std::string log_folder() const { return log_folder_in(path_); }
 

@@ -50,6 +50,8 @@ class Node::Impl final : private replica::HostDriver {
   void take_in_groups();
 
   // --- any thread ---
+  const NodeOptions& options() const { return options_; }
+  const util::Log& log() const { return log_; }
   Result<void> erase_group(GroupId id);
   Result<void> recover_group(GroupId lost, GroupId fresh, StateMachine& machine);
   Result<std::vector<GroupId>> stored_groups();
@@ -103,6 +105,7 @@ class Node::Impl final : private replica::HostDriver {
 
   Result<std::uint64_t> reserve(GroupId id, Use use);
   void release(GroupId id);
+  void remove_once_member(Group& group, std::string path);
   std::vector<Arrival> take_arrivals();
   std::vector<Group::Impl*> all_groups();
   void close_stopping_groups();

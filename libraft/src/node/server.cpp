@@ -1,8 +1,6 @@
 // The node of a Server outside simulations: a Node with one Group, on a thread of its own.
 #include <libraft/server.hpp>
 
-#include <boost/asio/bind_cancellation_slot.hpp>
-#include <boost/asio/cancellation_signal.hpp>
 #include <boost/asio/executor_work_guard.hpp>
 #include <boost/asio/io_context.hpp>
 #include <boost/asio/post.hpp>
@@ -20,6 +18,7 @@
 #include <libraft/node.hpp>
 #include <libraft/offline.hpp>
 #include <libraft/session_pool.hpp>
+#include "node/pending_call.hpp"
 #include "server/port.hpp"
 #include "util/mutex.hpp"
 
@@ -125,6 +124,7 @@ class RealPort final : public detail::ServerPort {
   asio::executor_work_guard<asio::io_context::executor_type> work_{context_.get_executor()};
   std::unique_ptr<Node> node_;
   Group* group_ = nullptr;
+  std::unique_ptr<ControlSocket> control_socket_;
 
   util::Mutex backups_;  // Two backups to one path would share their temporary file.
 
@@ -134,10 +134,12 @@ class RealPort final : public detail::ServerPort {
 RealPort::RealPort(ServerOptions options, StateMachine& machine) {
   node_ = Node::open(context_, std::move(options.node)).value();
   group_ = node_->start_group(std::move(options.group), machine).value();
+  if (options.control_socket) control_socket_ = node_->open_control_socket({group_->id()});
   thread_ = std::thread([this] { context_.run(); });
 }
 
 RealPort::~RealPort() {
+  control_socket_.reset();
   node_->async_stop(detail::stop_grace, as_result(asio::use_future)).wait();
   work_.reset();
   thread_.join();
@@ -145,17 +147,9 @@ RealPort::~RealPort() {
 
 template <class Value, class Start>
 Result<Value> RealPort::wait(Time until, Start start) {
-  std::promise<Result<Value>> promise;
-  std::future<Result<Value>> future = promise.get_future();
-  const auto signal = std::make_shared<asio::cancellation_signal>();
-  start(as_result(asio::bind_cancellation_slot(
-      signal->slot(), [promise = std::move(promise)](Result<Value> result) mutable {
-        promise.set_value(std::move(result));
-      })));
-  if (future.wait_until(until) == std::future_status::ready) return future.get();
-  // A signal is not thread-safe, and the operation completes on the node's executor.
-  asio::post(node_->executor(), [signal] { signal->emit(asio::cancellation_type::terminal); });
-  return future.get();
+  node::PendingCall<Value> call(start);
+  if (call.result.wait_until(until) != std::future_status::ready) call.cancel(*node_);
+  return call.result.get();
 }
 
 Result<void> RealPort::read(ReadLevel level, Time until,

@@ -184,6 +184,12 @@ Result<SnapshotHead> read_snapshot_head(const FileSystem& files, const std::stri
   return head;
 }
 
+Result<bool> begins_like_snapshot(const FileSystem& files, const std::string& name) {
+  const Result<Bytes> begin = files.read(name, 0, magic.size());
+  if (!begin) return begin.error();
+  return *begin == magic;
+}
+
 Result<SnapshotInfo> verify_snapshot(const FileSystem& files, const std::string& name) {
   const Result<std::uint64_t> size = files.size(name);
   if (!size) return size.error();
@@ -193,8 +199,8 @@ Result<SnapshotInfo> verify_snapshot(const FileSystem& files, const std::string&
   const Result<Sum> sum = sum_file(files, name, *size - trailer_bytes);
   if (!sum) return sum.error();
   if (sum->trailer != encode_snapshot_trailer(sum->crc)) {
-    const Result<Bytes> begin = files.read(name, 0, magic.size());
-    const bool is_one = begin && *begin == magic;
+    const Result<bool> begins = begins_like_snapshot(files, name);
+    const bool is_one = begins && *begins;
     return corrupt_file(
         files, name,
         is_one ? "checksum mismatch: it is damaged or cut short" : "it does not begin like one");

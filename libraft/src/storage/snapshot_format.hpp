@@ -27,6 +27,9 @@ Bytes encode_snapshot_trailer(std::uint32_t crc);
 /// Errors, naming the file: corrupt, newer_format.
 Result<SnapshotHead> read_snapshot_head(const FileSystem& files, const std::string& name);
 
+/// Whether the file begins as every snapshot does. It may be damaged all the same.
+Result<bool> begins_like_snapshot(const FileSystem& files, const std::string& name);
+
 /// Reads the whole file and checks its trailer and its head. Errors as above.
 Result<SnapshotInfo> verify_snapshot(const FileSystem& files, const std::string& name);
 
