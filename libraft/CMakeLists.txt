@@ -70,6 +70,8 @@ raft_archive(raft raft-cpp
 target_link_libraries(libraft_raft INTERFACE
   libraft::boost OpenSSL::SSL libraft::rocksdb Threads::Threads)
 
+add_subdirectory(raftctl)
+
 if(LIBRAFT_BUILD_RAFT_SIM)
   add_subdirectory(raft-sim)
 endif()

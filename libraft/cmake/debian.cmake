@@ -1,8 +1,8 @@
-# The target `package`: libraft-cpp-dev and kvserver as Debian packages, one for each component.
+# The target `package`: libraft-cpp-dev, raftctl and kvserver as Debian packages, one for each component.
 
 set(CPACK_GENERATOR DEB)
 set(CPACK_DEB_COMPONENT_INSTALL ON)
-set(CPACK_COMPONENTS_ALL libraft)
+set(CPACK_COMPONENTS_ALL libraft raftctl)
 set(CPACK_DEBIAN_FILE_NAME DEB-DEFAULT)
 set(CPACK_PACKAGE_CONTACT "libraft" CACHE STRING "The maintainer of the Debian packages")
 set(CPACK_STRIP_FILES ON)
@@ -21,12 +21,18 @@ string(JOIN ", " CPACK_DEBIAN_LIBRAFT_PACKAGE_DEPENDS
   "librocksdb-dev (>= ${rocksdb})"
   "librocksdb-dev (<< ${CMAKE_MATCH_1}.${next_minor})"
   "libssl-dev")
-set(CPACK_DEBIAN_LIBRAFT_PACKAGE_RECOMMENDS "g++, pkgconf | cmake")
+set(CPACK_DEBIAN_LIBRAFT_PACKAGE_RECOMMENDS "g++, pkgconf | cmake, raftctl")
+
+set(CPACK_DEBIAN_RAFTCTL_PACKAGE_NAME raftctl)
+set(CPACK_DEBIAN_RAFTCTL_PACKAGE_SECTION admin)
+set(CPACK_DEBIAN_RAFTCTL_DESCRIPTION
+    "The tool that operates a program on libraft:\nstatus, members, backups and recovery.")
+set(CPACK_DEBIAN_RAFTCTL_PACKAGE_SHLIBDEPS ON)
 
 if(TARGET kvserver)
   list(APPEND CPACK_COMPONENTS_ALL kvserver)
   set(ops ${PROJECT_SOURCE_DIR}/kvserver/ops)
-  # A plain `cmake --install` installs the library alone.
+  # A plain `cmake --install` installs only the library and raftctl.
   set(in_package COMPONENT kvserver EXCLUDE_FROM_ALL)
   install(TARGETS kvserver kvctl RUNTIME DESTINATION bin ${in_package})
   install(FILES ${PROJECT_SOURCE_DIR}/kvserver/kvctl/kvctl.bash RENAME kvctl

@@ -8,6 +8,9 @@ install(TARGETS libraft_core libraft_sim libraft_raft EXPORT libraft-targets
 install(EXPORT libraft-targets NAMESPACE libraft:: DESTINATION ${package_dir} COMPONENT libraft)
 install(DIRECTORY ${PROJECT_SOURCE_DIR}/libraft/include/libraft
         DESTINATION ${CMAKE_INSTALL_INCLUDEDIR} COMPONENT libraft)
+# The tool is a component of its own, and no part of the CMake package: a host may have either alone.
+# A parent project installs it only if it has built it.
+install(TARGETS libraft_raftctl RUNTIME DESTINATION ${CMAKE_INSTALL_BINDIR} COMPONENT raftctl OPTIONAL)
 # libraft::core has headers of its own. They are kept apart: only who links it finds them.
 foreach(layer util protocol core)
   install(DIRECTORY ${PROJECT_SOURCE_DIR}/libraft/src/${layer}

@@ -121,7 +121,7 @@ def all_files_have_the_version_and_a_checksum(release: Release) -> None:
     version, machine = release.version, run(release.files, "dpkg", "--print-architecture").strip()
     names = [f"kvserver-client-{version}.tgz", f"kvserver_{version}_{machine}.deb",
              f"kvserver_client-{version}-py3-none-any.whl",
-             f"libraft-cpp-dev_{version}_{machine}.deb"]
+             f"libraft-cpp-dev_{version}_{machine}.deb", f"raftctl_{version}_{machine}.deb"]
     same(sorted(file.name for file in release.files.iterdir()), ["SHA256SUMS", *names])
     same(sorted(run(release.files, "sha256sum", "--check", "SHA256SUMS", LC_ALL="C").splitlines()),
          [f"{name}: OK" for name in names])

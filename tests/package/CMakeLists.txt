@@ -14,7 +14,7 @@ set(CLANG "@clang@")
 set(ENV{CMAKE_CXX_COMPILER_LAUNCHER} "@CMAKE_CXX_COMPILER_LAUNCHER@")
 ]] @ONLY)
 
-add_dependencies(raft_tests libraft_core libraft_raft libraft_sim)
+add_dependencies(raft_tests libraft_core libraft_raft libraft_raftctl libraft_sim)
 foreach(way install abi find_package hosts parent pkg_config readme tutorial)
   raft_register(package.${way}
     COMMAND ${CMAKE_COMMAND} -DWAY=${way} -DFOLDER=${CMAKE_CURRENT_BINARY_DIR}

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# debs.sh BUILD VERSION: packs a build tree, and checks the contents of both packages and what the
+# debs.sh BUILD VERSION: packs a build tree, and checks the contents of all packages and what the
 # scripts of kvserver do. Installs nothing: the scripts get a root of their own and stand-ins for
 # the commands that would change the machine.
 set -euo pipefail
@@ -12,12 +12,13 @@ source=$(realpath "$(dirname "${BASH_SOURCE[0]}")/../..")
 cd "$work"
 
 (umask 022 && cpack --config "$build/CPackConfig.cmake" -B "$work")
-for package in kvserver libraft-cpp-dev; do
+for package in kvserver libraft-cpp-dev raftctl; do
   dpkg-deb --raw-extract "${package}_${version}"_*.deb $package
   # All is root's, and everybody may read it.
   dpkg-deb --contents "${package}_${version}"_*.deb >listing
   [ "$(grep -cvE '^(drwxr-xr-x|-rwxr-xr-x|-rw-r--r--) root/root .* \./usr/' listing)" = 0 ]
 done
+[ -z "$(find kvserver libraft-cpp-dev raftctl -path '*/usr/*' -type f -printf '%P\n' | sort | uniq -d)" ]
 
 # The errors that may remain need a licence, or the address that CPACK_PACKAGE_CONTACT gives.
 if command -v lintian >/dev/null; then
@@ -34,6 +35,11 @@ for file in libraft-cpp{,-sim,-core}.a libraft-cpp{,-sim}.pc libraft-config{,-ve
   [ -n "$(find usr/lib -name "$file")" ]
 done
 grep -E '^Depends: libboost1\.[0-9]+-dev, librocksdb-dev \(>= [0-9]+\.[0-9]+\).*libssl-dev' DEBIAN/control
+
+cd ../raftctl
+[ "$(usr/bin/raftctl --version)" = "raftctl $version" ]
+grep -q '^Depends: .*librocksdb' DEBIAN/control
+[ "$(grep -cE '^(Depends|Recommends): .*-dev' DEBIAN/control)" = 0 ]
 
 cd ../kvserver
 [ "$(usr/bin/kvserver --version | cut -d' ' -f2 | head -n 1)" = "$version" ]

@@ -114,6 +114,12 @@ HABITS = [
           target_link_libraries(own PUBLIC libraft::raft)
           install(TARGETS own EXPORT own)
           install(EXPORT own DESTINATION share)""", has=["libraft-cpp-sim", "libraft-cpp-core"]),
+    Habit("a raftctl of its own", CONTAINED, """
+          set(LIBRAFT_INSTALL ON)
+          set(CMAKE_RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/bin)""", """
+          add_executable(raftctl counter.cpp)
+          get_target_property(is_there libraft_raftctl TYPE)""",
+          has=["-o bin/raftctl"], lacks=["libraft_raftctl"]),
     Habit("the policies of CMake 2.8", INSTALLED, """
           if(CMAKE_VERSION VERSION_LESS 4)  # Later versions have dropped them.
             cmake_policy(VERSION 2.8.12)

@@ -98,6 +98,10 @@ file(MAKE_DIRECTORY ${work})
 if(WAY STREQUAL install)
   file(REMOVE_RECURSE ${prefix})
   run(${CMAKE_COMMAND} --install ${BUILD} --component libraft --prefix ${prefix})
+  # The tool is apart, so that the other tests use a library without it.
+  file(REMOVE_RECURSE ${prefix}-tool)
+  run(${CMAKE_COMMAND} --install ${BUILD} --component raftctl --prefix ${prefix}-tool)
+  run(${prefix}-tool/bin/raftctl --help)
 elseif(WAY STREQUAL find_package)
   run(${CMAKE_COMMAND} -G Ninja --fresh -S ${SOURCE}/tests/package/find_package -B ${work}
       -DCMAKE_CXX_COMPILER=${CXX} -DCMAKE_PREFIX_PATH=${prefix}
@@ -161,6 +165,7 @@ elseif(WAY STREQUAL readme)
       -DCMAKE_CXX_COMPILER=${CXX} -DCMAKE_DISABLE_FIND_PACKAGE_Catch2=ON)
 elseif(WAY STREQUAL tutorial)
   pkg_config_flags(flags libraft-cpp)  # For PKG_CONFIG_PATH.
+  set(ENV{PATH} ${prefix}-tool/bin:$ENV{PATH})
   run(${SOURCE}/tests/package/tutorial.py ${SOURCE} ${CXX})
 elseif(WAY STREQUAL hosts)
   # Each row has a new temporary folder, so a compiler cache would only fill up.
@@ -184,6 +189,10 @@ elseif(WAY STREQUAL parent)
   run(${CMAKE_COMMAND} --build ${tree} --config Debug --parallel 2)
   run(${CMAKE_COMMAND} --install ${tree} --config Debug --prefix ${work}/installed)
   run(${SOURCE}/tests/package/hosts.py ${SOURCE} ${work}/installed ${CLANG} "with a Server")
+  # The tool is installed once the parent has built it.
+  run(${CMAKE_COMMAND} --build ${tree} --config Debug --target libraft_raftctl)
+  run(${CMAKE_COMMAND} --install ${tree} --config Debug --prefix ${work}/installed)
+  run(${work}/installed/bin/raftctl --version)
 else()
   message(FATAL_ERROR "no such way: '${WAY}'")
 endif()

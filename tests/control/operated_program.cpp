@@ -1,0 +1,98 @@
+// operated_program ID DIRECTORY ID=ADDRESS...: a program without any command for operators.
+//
+// It answers "count", "get", "index" and "differ", the last of which splits the replicas. After
+// "hang", its next apply waits until the file `release` exists. The environment chooses variants:
+//
+//   SHARDED   group 0 is durable, and the counter is group 7; "add" and "list" go to group 0
+//   TLS       the PEM files are in this folder
+//   WAITS     the node waits to be added
+#include <atomic>
+#include <boost/asio/use_future.hpp>
+#include <clocale>
+#include <iostream>
+#include <libraft/raft.hpp>
+
+#include "examples/rocksdb_counters.hpp"
+#include "support/wait_until.hpp"
+
+namespace {
+
+struct Counter final : raft::MemoryMachine {
+  std::string apply(const raft::AppliedEntry& entry) override {
+    if (hangs.exchange(false)) {
+      test_support::wait_until([] { return std::filesystem::exists("release"); });
+    }
+    count += entry.command == "differ" ? 100 * id : 1;
+    return std::to_string(count);
+  }
+  std::string save() const override { return std::to_string(count); }
+  void load(const std::string& saved) override { count = std::stoul(saved); }
+
+  std::uint64_t id = 0;
+  std::uint64_t count = 0;
+  std::atomic<bool> hangs = false;
+};
+
+raft::ServerOptions options_from(const std::vector<std::string>& words) {
+  raft::ServerOptions options{
+      .id = std::stoul(words.at(1)), .data_dir = words.at(2), .control_socket = true};
+  for (auto word = words.begin() + 3; word != words.end(); ++word) {
+    options.members[std::stoul(*word)] = word->substr(word->find('=') + 1);
+  }
+  options.group.integrity = {.compare = true, .heal = true};
+  if (const char* tls = std::getenv("TLS")) {
+    const std::string folder = tls;
+    options.node.tls = {folder + "/node.pem", folder + "/node.key", folder + "/ca.pem"};
+  }
+  if (std::getenv("WAITS") != nullptr) {
+    options.node.listen = std::exchange(options.members, {}).at(options.id);
+    options.group.founding = raft::wait_to_be_added();
+  }
+  return options;
+}
+
+std::string answer(raft::Group& group, Counter& counter, raft::SessionPool& sessions,
+                   const std::string& line) {
+  if (line == "hang") return counter.hangs = true, "ok";
+  if (line == "decimal") return std::localeconv()->decimal_point;
+  if (line == "count" || line == "differ") {
+    const raft::ProposeOptions options(sessions.take());
+    return group.async_propose(line, options, boost::asio::use_future).get().reply;
+  }
+  const auto read = [&](raft::Index at) { return line == "index" ? at.value : counter.count; };
+  return std::to_string(
+      group.async_read(raft::ReadLevel::linearizable, read, boost::asio::use_future).get());
+}
+
+}  // namespace
+
+int main(int argc, char** argv) try {
+  std::setlocale(LC_NUMERIC, "");
+  const raft::ServerOptions options = options_from({argv, argv + argc});
+  Counter counter;
+  counter.id = options.id;
+  std::optional<Counters> store;
+  if (std::getenv("SHARDED") != nullptr) store.emplace(options.data_dir + "/store");
+  raft::Server server(options, store ? static_cast<raft::StateMachine&>(*store) : counter);
+  raft::Group* group = &server.group();
+  if (store) {
+    const raft::GroupOptions shard{.group = {7},
+                                   .founding = raft::bootstrap_with(options.members),
+                                   .integrity = options.group.integrity};
+    group = server.node().start_group(shard, counter).value();
+  }
+  raft::SessionPool sessions;
+  for (std::string line; std::getline(std::cin, line);) {
+    try {
+      std::cout << (line == "add"    ? server.execute("add n 1")
+                    : line == "list" ? server.read([&] { return store->list(); })
+                                     : answer(*group, counter, sessions, line))
+                << std::endl;
+    } catch (const std::exception& error) {
+      std::cout << "error: " << error.what() << std::endl;
+    }
+  }
+} catch (const std::exception& error) {
+  std::cerr << error.what() << '\n';
+  return 1;
+}

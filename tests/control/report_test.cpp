@@ -1,0 +1,114 @@
+// The text of `raftctl status`. Catches a trouble without a next command, a false alarm, and advice
+// that a shell would misread.
+#include <catch2/catch.hpp>
+#include <cstdio>
+#include <functional>
+#include <string>
+
+#include "control/advice.hpp"
+#include "control/report.hpp"
+
+namespace control_tests::reports {
+
+using namespace raft;
+using namespace raft::control;
+using namespace std::chrono_literals;
+using Catch::Contains;
+
+/// Node 1 leads the healthy members 1 and 2.
+NodeView healthy() {
+  Status status{.id = {1},
+                .role = RoleNow::leader,
+                .leader = {1},
+                .voters_reached = 2,
+                .voters_needed = 2,
+                .commit = {9},
+                .applied = {9},
+                .last_index = {9}};
+  status.membership.membership =
+      std::make_shared<const Membership>(Membership{{Member({1}, "a:1"), Member({2}, "b:1")}});
+  status.peers = {{.id = {2}, .match = {7}}};
+  status.member_versions = {{.id = {1}, .health = MemberHealth{.applied = {9}}},
+                            {.id = {2}, .health = MemberHealth{.applied = {6}}}};
+  return {{.id = {1}, .cluster = {1, 2}, .address = "a:1"}, {{{{2}, "b:1", true}}}, {status}};
+}
+
+TEST_CASE("a healthy node shows who leads and who lags, and no trouble", "[control][report]") {
+  NodeView view = healthy();
+  view.groups[0].member_versions[0].health->apply_delay = 9s;  // Of a stall that has ended.
+  CHECK(report_on(view, "d", false).text ==
+        "node 1 at a:1, cluster 00000000000000010000000000000002\n"
+        "group 0: leader in term 0, committed 9, applied 9\n"
+        "  1  a:1  voter, leader, this node, applied 9\n"
+        "  2  b:1  voter, 2 entries behind, applied 6\n");
+}
+
+TEST_CASE("each trouble comes with its next command", "[control][report]") {
+  struct Case {
+    std::function<void(Status&)> cause;
+    std::string next;
+    bool is_own;
+  };
+  const std::string own_status = "raftctl status 'my dir' --group=0";
+  const std::string other_status = "raftctl status DIRECTORY --group=0";
+  const auto fails = [](Errc code) { return [code](Status& s) { s.failure = Error{code}; }; };
+  const std::vector<Case> cases{
+      {[](Status& s) { s.peers[0].since_contact = 9s; }, "raftctl remove 'my dir' 2 --group=0",
+       false},
+      {[](Status& s) { s.peers[0].snapshot_failed = true; }, other_status, false},
+      {[](Status& s) { s.member_versions[1].health->is_slow = true; }, other_status, false},
+      {[](Status& s) { s.member_versions[1].health->is_short = true; }, other_status, false},
+      {[](Status& s) { s.member_versions[1].health->is_healing = true; }, other_status, false},
+      {[](Status& s) { s.member_versions[0].health->is_slow = true; },
+       "raftctl transfer 'my dir' --group=0", false},
+      {[](Status& s) { s.member_versions[0].health->apply_delay = 9s, s.applied = {8}; },
+       own_status, true},
+      {[](Status& s) { s.shortage = Error{Errc::storage_full}; }, "df -h 'my dir'", true},
+      {[](Status& s) { s.damage = Error{Errc::corrupt}; }, own_status, true},
+      {[](Status& s) { s.comparison = {.verdict = StateComparison::Verdict::split}; },
+       "raftctl trust 'my dir' ID --group=0", true},
+      {[](Status& s) { s.leader = {}; }, other_status, true},
+      {[](Status& s) { s.leader = {}, s.voters_reached = 1; }, "raftctl recover 'my dir' --id=1",
+       true},
+      {[](Status& s) { s.waiting_for = "node 2"; }, other_status, true},
+      {fails(Errc::id_taken), "raftctl remove DIRECTORY 1 --group=0", true},
+      {fails(Errc::machine_failed), own_status, true},
+      {fails(Errc::conflict), "raftctl join DIRECTORY --id=1 --cluster=CLUSTER --through=b:1",
+       true},
+      {fails(Errc::removed),
+       "raftctl join DIRECTORY --id=1 --cluster=00000000000000010000000000000002 --through=b:1",
+       true}};
+  for (const Case& each : cases) {
+    NodeView view = healthy();
+    each.cause(view.groups[0]);
+    const Report report = report_on(view, "my dir", true);
+    CHECK_THAT(report.text, Catch::EndsWith(":\n      " + each.next + "\n"));
+    CHECK(report.own_trouble.empty() != each.is_own);
+  }
+}
+
+TEST_CASE("a peer's text brings no control byte into the report", "[control][report]") {
+  NodeView view = healthy();
+  view.transport.peers[0] = {{2}, "b:1", false, "\x1b[2J\nforged"};
+  CHECK_THAT(report_on(view, "d", false).text,
+             Contains("voter, AWAY") && Contains("not connected: \\x1b[2J\\x0aforged\n"));
+}
+
+TEST_CASE("a shell reads a quoted word as it was", "[control][report]") {
+  for (const std::string text :
+       {"plain/1", "", "a b", "it's", "$(x) `y` *", "~", "[::1]:7", "a\\nb",
+        "\n\\'\x1b"
+        "f\xff"}) {
+    const std::string word = shell_word(text);
+    CHECK(word.find_first_of("\n\x1b\xff") == word.npos);
+    ::setenv("WORD", word.c_str(), 1);
+    // NOLINTNEXTLINE(bugprone-command-processor): the shell is the judge here.
+    FILE* const shell = ::popen(R"(bash -c "printf '<%s>' $WORD")", "r");
+    std::string printed(100, '\0');
+    printed.resize(std::fread(printed.data(), 1, printed.size(), shell));
+    ::pclose(shell);
+    CHECK(printed == "<" + text + ">");
+  }
+}
+
+}  // namespace control_tests::reports

@@ -1,0 +1,106 @@
+// When a node takes the file `restore` in its data directory, and when it leaves that file alone.
+#include <sys/stat.h>
+
+#include <boost/asio/use_future.hpp>
+#include <filesystem>
+#include <fstream>
+
+#include "control/single_node.hpp"
+
+namespace control_tests::restores {
+
+namespace fs = std::filesystem;
+
+/// An empty data directory, and beside it the backup of a counter that stands at 2.
+struct Setting {
+  Setting() {
+    Counter counter;
+    Server server(alone_in(scratch / "old"), counter);
+    server.execute("count");
+    server.execute("count");
+    server.backup(backup);
+    fs::create_directory(options.data_dir);
+  }
+
+  Bytes count_once() const {
+    Counter counter;
+    return Server(options, counter).execute("count");
+  }
+
+  const test::Scratch scratch;
+  const std::string backup = scratch / "backup";
+  const std::string restore = scratch / "node/restore";
+  ServerOptions options = alone_in(scratch / "node");
+};
+
+TEST_CASE_METHOD(Setting, "a bootstrap takes the file, and then removes it", "[control][restore]") {
+  fs::copy_file(backup, restore);
+  Counter counter;
+  Server server(options, counter);
+  CHECK(server.execute("count") == "3");
+  wait_until([&] { return !fs::exists(restore); });
+}
+
+TEST_CASE_METHOD(Setting, "a file beside a member undoes no command", "[control][restore]") {
+  CHECK(count_once() == "1");
+  fs::copy_file(backup, restore);
+  CHECK(count_once() == "2");
+  CHECK(fs::exists(restore));
+}
+
+TEST_CASE_METHOD(Setting, "a group that was erased does not take the file", "[control][restore]") {
+  Counter counter;
+  Server server(options, counter);
+  server.execute("count");
+  server.node().async_stop_group({}, 1s, boost::asio::use_future).get();
+  server.node().erase_group({}).value();
+  fs::copy_file(backup, restore);
+  Counter other_counter;
+  ServerOptions waiting = alone_in(scratch / "other");
+  waiting.id = 2;
+  waiting.group.founding = wait_to_be_added();
+  const Server other(waiting, other_counter);
+  const Founding again = bootstrap_with({{1, server.address()}, {2, other.address()}});
+  server.node().start_group({.founding = again}, std::make_unique<Counter>()).value();
+  CHECK(server.group().async_propose("count", boost::asio::use_future).get().reply == "1");
+}
+
+TEST_CASE_METHOD(Setting, "a program's own choice goes before the file", "[control][restore]") {
+  std::string expected = "1";
+  SECTION("another group") {
+    fs::copy_file(backup, restore);
+    options.group.group = {7};
+  }
+  SECTION("a backup that the program names") {
+    fs::copy_file(backup, restore);
+    options.group.founding.backup = restore;
+    expected = "3";
+  }
+  SECTION("a file of its own") { std::ofstream(restore) << "the program's notes"; }
+  SECTION("an empty file") { std::ofstream(restore).flush(); }
+  SECTION("a folder") { fs::create_directory(restore); }
+  SECTION("a link") { fs::create_symlink(backup, restore); }
+  SECTION("a pipe") { REQUIRE(::mkfifo(restore.c_str(), 0600) == 0); }
+  CHECK(count_once() == expected);
+  CHECK(fs::exists(restore));
+}
+
+TEST_CASE_METHOD(Setting, "a node that joins leaves the file alone", "[control][restore]") {
+  fs::copy_file(backup, restore);
+  Counter first_counter;
+  Server first(alone_in(scratch / "first"), first_counter);
+  first.execute("count");
+  options.id = 2;
+  options.group.founding = join_through({first.address()});
+  CHECK(count_once() == "2");
+  CHECK(fs::exists(restore));
+}
+
+TEST_CASE_METHOD(Setting, "a damaged backup never gives an empty cluster", "[control][restore]") {
+  fs::copy_file(backup, restore);
+  fs::resize_file(restore, fs::file_size(restore) - 1);
+  CHECK_THROWS_WITH(count_once(), Catch::Contains("damaged or cut short"));
+  CHECK(fs::exists(restore));
+}
+
+}  // namespace control_tests::restores
