@@ -1,15 +1,15 @@
 #!/usr/bin/env -S python3 -B
 """tutorial.py SOURCE COMPILER: follows docs/library/tutorial.md as a reader would.
 
-PKG_CONFIG_PATH leads to the installed library. A `cpp` block is the file that its first line
+PKG_CONFIG_PATH and PATH lead to the installation. A `cpp` block is the file that its first line
 names, and a `diff` block changes that file. In a `console` block, `$` runs a command, `2$` starts
-a program in terminal 2, and `2>` types a line there; the other lines are what must be printed.
+a program in terminal 2, and `2>` types a line there; the other lines are what must be printed,
+up to a line `...`.
 """
 import re
 import shlex
 import subprocess
 import sys
-import time
 from pathlib import Path
 
 from rig.checks import Wrong, expect
@@ -17,6 +17,7 @@ from rig.ports import take_ports
 from rig.process import Console, scratch
 
 PATIENCE = 300
+CLUSTER = re.compile(r"\b[0-9a-f]{32}\b")
 
 
 def blocks_of(document: Path) -> list[tuple[str, str]]:
@@ -25,18 +26,19 @@ def blocks_of(document: Path) -> list[tuple[str, str]]:
 
 
 def without_chance(text: str) -> str:
-    """Masks what an election or a release of the simulator may change."""
+    """Masks the ports, the cluster's id, and what a release of the simulator may change."""
     if " violates " in text:
         return " ".join(re.sub(r"group \d+: |\b\d+\b", "", text).split())
     if " seeds passed" in text:
         return re.sub(r"\d+(?! seeds)\b", "N", text)
-    return re.sub(r"leader [1-9]", "leader N", text)
+    return re.sub(r":\d+", ":PORT", CLUSTER.sub("CLUSTER", text))
 
 
 class Reader:
     def __init__(self, folder: Path, compiler: str) -> None:
         self.folder, self.compiler = folder, compiler
         self.port = take_ports(5)[0]
+        self.cluster = ""
         self.files: dict[str, str] = {}
         self.terminals: dict[str, Console] = {}
 
@@ -56,6 +58,10 @@ class Reader:
 
     def run(self, command: str) -> str:
         command = re.sub(r"^g\+\+", f"{self.compiler} -Wall -Wextra -Werror", command)
+        command = CLUSTER.sub(self.cluster, command.replace(":7002", f":{self.port + 2}"))
+        if command.startswith(("raftctl status", "raftctl transfer", "raftctl remove")):
+            # A busy host can delay a node or cause an election, and raftctl then refuses.
+            command = f'until out=$({command}); do sleep 0.2; done; echo "$out"'
         done = subprocess.run(["bash", "-c", command], cwd=self.folder, text=True,
                               stdout=subprocess.PIPE, timeout=PATIENCE)
         code = 1 if " violates " in done.stdout else 0
@@ -75,23 +81,14 @@ class Reader:
             return ""
         return f"{self.terminals[terminal].ask(line)}\n"
 
-    def settled(self, terminal: str, line: str, printed: str, wanted: str) -> str:
-        """A follower's status may lag, and a leader hands over only to a node that keeps pace."""
-        until = time.monotonic() + 60
-        while without_chance(printed) != without_chance(wanted) and time.monotonic() < until:
-            is_refused = printed.startswith("error: ")
-            if is_refused and not line.startswith("lead "):
-                break
-            time.sleep(0.1)
-            printed = self.act(terminal, ">", line if is_refused else "status")
-        return printed
-
     def follow(self, session: str) -> None:
         steps = re.split(r"^(\d?)([$>]) (.*)\n", session, flags=re.M)[1:]
         for terminal, prompt, line, wanted in zip(*[iter(steps)] * 4):
             printed = self.act(terminal, prompt, line)
-            if wanted.startswith("leader "):
-                printed = self.settled(terminal, line, printed, wanted)
+            if line.startswith("raftctl status"):
+                self.cluster = CLUSTER.findall(printed)[0]
+            if wanted.endswith("\n...\n"):
+                printed = "".join(printed.splitlines(True)[:wanted.count("\n") - 1]) + "...\n"
             expect(without_chance(printed) == without_chance(wanted),
                    f"{terminal}{prompt} {line} prints\n{printed}and not\n{wanted}")
 
@@ -117,6 +114,7 @@ def main(source: Path, compiler: str) -> None:
             else:
                 expect(language == "console", f"no step is written in {language!r}")
                 reader.follow(text)
+        expect(reader.terminals["1"].process.wait(PATIENCE) == 1, "the removed node exits with 0")
         run_test_of_readme(source, reader)
     examples = {file.name: file.read_text()
                 for file in (source / "libraft/examples/tutorial").iterdir()}
