@@ -2,10 +2,13 @@
 """service.py PROGRAM: runs the example on three processes, with pipelined requests.
 
 Catches an increment that a failover loses or doubles, replies out of order, a read that overtakes
-a write or is overtaken by one, and an unknown outcome that is reported as an error.
+a write or is overtaken by one, an unknown outcome that is reported as an error, a write that is
+sent after its connection was closed, and a failed replica that looks like a clean stop.
 """
+import shutil
 import socket
 import sys
+import time
 from pathlib import Path
 
 from rig.checks import PATIENCE, Wrong, expect, wait_for
@@ -76,24 +79,47 @@ def closes_at_an_unknown_outcome(nodes):
     leader, *followers = leader_first(nodes)
     for node in followers:
         node.stop(kill=True)
-    replies = leader.ask("nonsense", f"add lost 1 {HOUR}", "role")
+    with socket.create_connection((HOST, leader.port), PATIENCE) as connection:
+        connection.sendall(f"nonsense\nadd lost 1 {HOUR}\n".encode())
+        wait_for([leader], lambda: leader.ask("role") == ["follower"], "no leader", PATIENCE)
+        # The second write's deadline ends so much later that a majority could return in between.
+        time.sleep(10)
+        connection.sendall(f"add late 10 {HOUR}\nrole\n".encode())
+        connection.shutdown(socket.SHUT_WR)
+        replies = connection.makefile().read().splitlines()
     # On a busy machine the leader may step down first. The outcome of the write is then known.
-    is_refused = len(replies) == 3 and "there was no leader" in replies[1]
+    is_refused = len(replies) == 4 and "there was no leader" in replies[1]
     expect(replies == ["error: unknown request"] or is_refused, f"without a majority: {replies}")
-    expect(leader.stop() == 0, "SIGTERM does not end the node cleanly")
+    for node in followers:
+        node.launch(node.words)
+    # This write follows all that the node still holds.
+    replies = leader.ask(f"add late 1 {HOUR}")
+    expect(replies == ["1"], f"a write took effect after the close: {replies}")
+
+
+def exits_with_an_error_after_a_failure(nodes):
+    *sound, lost = nodes
+    expect(lost.ask("get late") == ["1"], f"{lost} has not caught up")
+    expect(lost.stop() == 0, "SIGTERM does not end the node cleanly")
+    shutil.rmtree(lost.folder / lost.name)
+    code = lost.launch(lost.words, must_run=False).process.wait(PATIENCE)
+    expect(code == 1, f"a node that has lost its directory exits with {code}")
+    for node in sound:
+        expect(node.stop() == 0, "SIGTERM does not end the node cleanly")
 
 
 def main(program, folder):
     members = [f"{HOST}:{port}" for port in take_ports(3)]
     nodes = [Node(program, folder, number, members) for number in (1, 2, 3)]
     follower = leader_first(nodes)[1]
-    replies = follower.ask("add brief 5 200", "expire", "add brief", "")
-    expect(replies == ["5", "error: unknown request", "error: bad arguments",
+    replies = follower.ask("add brief 5 200", f"add {'k' * 250} 1 200", "expire", "add brief", "")
+    expect(replies == ["5", "error: too long", "error: unknown request", "error: bad arguments",
                        "error: unknown request"], f"bad requests get {replies}")
     wait_for(nodes, lambda: follower.ask("get brief") == ["none"], "expiry when idle", PATIENCE)
     for key in "abc":
         survives_the_leader(nodes, key)
     closes_at_an_unknown_outcome(nodes)
+    exits_with_an_error_after_a_failure(nodes)
 
 
 if __name__ == "__main__":

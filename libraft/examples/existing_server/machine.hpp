@@ -7,6 +7,8 @@
 #include "store.hpp"
 
 struct Machine final : raft::MemoryMachine {
+  explicit Machine(const Settings& settings) : store(settings) {}
+
   std::string apply(const raft::AppliedEntry& entry) override {
     const std::int64_t now = entry.time.since_founding / std::chrono::milliseconds(1);
     if (entry.command.starts_with("add ")) return store.add(std::string(entry.command), now);

@@ -6,6 +6,8 @@
 #include <string>
 #include <vector>
 
+#include "settings.hpp"
+
 struct Reply {
   std::string text;
   bool is_unknown;  ///< The write may or may not take effect.
@@ -16,8 +18,9 @@ struct Replication {
   virtual std::future<Reply> write(const std::string& command) = 0;
   virtual std::future<Reply> get(const std::string& key) = 0;
   virtual bool is_leader() = 0;
+  virtual bool has_failed() = 0;  ///< A replica that fails sends SIGTERM to its process.
 };
 
 /// Starts node `id`, counted from 1. It writes to the eventfd `wakeup` whenever a reply is ready.
 std::unique_ptr<Replication> replicate(unsigned long id, const std::vector<std::string>& members,
-                                       int wakeup);
+                                       const Settings& settings, int wakeup);
