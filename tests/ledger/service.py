@@ -77,6 +77,21 @@ def serves_version_1(one, two):
     expect(two.metrics()["ledger_version"] == 1, "the version is not held")
 
 
+def bounds_the_replay_of_interest(node, address):
+    """Without a snapshot, a restart would repeat every payment on every account."""
+    node.begin(f"--members={address}", "--interest-every=1ms")
+    node.has_fed("interest")
+
+    def has_snapshot():
+        payments = node.feed.read_text().count("interest")
+        expect(payments < 5_000, f"there is no snapshot after {payments} payments")
+        files = node.folder.glob(f"data-{node.name}/snapshots/*")
+        return any(file.stat().st_size for file in files)
+
+    wait_for("a snapshot", has_snapshot)
+    node.terminate()
+
+
 def main(program, folder):
     for flags in ([], ["--id=x"], ["--id=1", "--data=d", "--colour=red"], ["--id"]):
         refused = subprocess.run([program, *flags], capture_output=True, text=True, cwd=folder)
@@ -118,6 +133,7 @@ def main(program, folder):
     expect(int(restored.answer("balance ann")) > 500, "no interest is paid")
     restored.process.stdin.close()
     expect(restored.process.wait(PATIENCE) == 0, "the end of the input does not end the node")
+    bounds_the_replay_of_interest(Node(program, folder, 1, "paying"), addresses[3])
 
 
 if __name__ == "__main__":

@@ -63,7 +63,10 @@ int serve(Flags flags) {
 
   raft::ServerOptions& options = flags.server;
   options.patience = std::chrono::seconds(10);
+  options.control_socket = true;
   options.group.machine_version = Ledger::version;
+  // A payment of interest visits every account, so a restart must not replay many of them.
+  if (flags.interest_every > raft::Duration{0}) options.group.retention.snapshot_log_entries = 500;
   options.node.on_failure = [](raft::GroupId, const raft::Error&) { kill(getpid(), SIGTERM); };
 
   // These are destroyed in reverse order: the jobs, then the server, then its state machine.
