@@ -1,5 +1,6 @@
 // A change feed that reports each command once, with its reply, and recovers when it has fallen
 // behind the log. Each word of the input draws a ticket, and the feed catches up after each line.
+#include <cstdlib>
 #include <iostream>
 #include <libraft/server.hpp>
 #include <sstream>
@@ -61,7 +62,9 @@ class Feed {
 
 int main(int argc, char** argv) try {
   raft::ServerOptions options{.id = 1, .data_dir = argc > 1 ? argv[1] : "feed-data"};
+  options.control_socket = true;
   options.node.listen = "127.0.0.1:0";
+  options.node.on_failure = [](raft::GroupId, const raft::Error&) { std::_Exit(1); };
   options.group.founding = raft::bootstrap_alone();
   // Keep the log short, so that a long input line shows how the feed recovers from compaction.
   options.group.retention = {.snapshot_log_entries = 50, .trailing_entries = 10};

@@ -4,6 +4,7 @@
 //   rocksdb_node 1 127.0.0.1:7001 new               founds a cluster, or:
 //   rocksdb_node 1 127.0.0.1:7001 import            founds it on the database in node-1/store/db
 //   rocksdb_node 2 127.0.0.1:7002 127.0.0.1:7001    joins it
+#include <cstdlib>
 #include <iostream>
 #include <libraft/node.hpp>
 #include <libraft/server.hpp>
@@ -29,7 +30,9 @@ int main(int argc, char** argv) try {
   const std::string folder = std::string("node-") + argv[1];
   const std::string how = argv[3];
   raft::ServerOptions options{.id = std::stoul(argv[1]), .data_dir = folder + "/raft"};
+  options.control_socket = true;
   options.node.listen = argv[2];
+  options.node.on_failure = [](raft::GroupId, const raft::Error&) { std::_Exit(1); };
   raft::Founding& founding = options.group.founding;  // Ignored once the node is a member.
   founding.from_store = how == "import";
   founding.bootstrap = how == "new" || how == "import";

@@ -1,4 +1,4 @@
-"""Runs libraft/examples/rocksdb_node.cpp: a killed leader, a joining node, and a kill of all."""
+"""Runs libraft/examples/rocksdb_node.cpp: a killed leader, a join, a kill of all, a lost disk."""
 import os
 import shutil
 import sys
@@ -73,6 +73,11 @@ def main():
         start(number, ADDRESS[number % 4 + 1])
     for number in nodes:
         expect(number, "list", "n=101")
+
+    kill(4)
+    shutil.rmtree("node-4")
+    start(4, ADDRESS[1])
+    assert nodes.pop(4).process.wait(PATIENCE) == 1, "a failed replica does not end its process"
     for node in nodes.values():
         node.process.communicate(timeout=PATIENCE)
         assert node.process.returncode == 0

@@ -1,12 +1,14 @@
 """Runs libraft/examples/shards.cpp on five processes: shards_example.py PROGRAM.
 
 While clients write to all shards, one shard is added, moved, moved back and dropped, and a node is
-killed. Catches a lost write, a move that never ends, and a replica that stays on a disk.
+killed. Catches a lost write, a move that never ends, a replica that stays on a disk, and a process
+that outlives its failed replica.
 """
 
 import itertools
 import os
 import random
+import shutil
 import sys
 import threading
 import time
@@ -97,6 +99,10 @@ def main(program, folder):
         writer.join()
     for shard, on in places.items():
         writers[shard].check(nodes[on[-1]])
+    lost = nodes.pop(5)
+    lost.stop(kill=True)
+    shutil.rmtree(folder / "node-5")
+    assert lost.start(program, "5", *addresses).process.wait(PATIENCE) == 1
     for node in nodes.values():
         node.process.stdin.close()
     for node in nodes.values():
