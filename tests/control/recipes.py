@@ -168,7 +168,7 @@ def two_groups_with_tls_and_a_durable_machine(folder):
     renew_certificate(folder)
     for node in nodes:
         must("reload-tls", node.directory)
-        until(lambda: certificate_of(node) == (folder / "node.pem").read_text(), "the new certificate")
+        until(lambda: certificate_of(node) == (folder / "node.pem").read_text(), "a reload")
 
     # A split.
     one.ask("differ")
