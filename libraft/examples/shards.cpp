@@ -127,6 +127,7 @@ int main(int argc, char** argv) try {
   raft::ServerOptions options{.id = std::stoul(argc > 1 ? argv[1] : "0")};
   options.data_dir = "node-" + std::to_string(options.id);
   for (int id = 1; id + 1 < argc; ++id) options.members[static_cast<unsigned>(id)] = argv[id + 1];
+  options.control_socket = true;
   options.node.on_failure = [](raft::GroupId group, const raft::Error& error) {
     const bool has_moved_away = group != raft::GroupId{0} && error.code == raft::Errc::removed;
     if (!has_moved_away) std::_Exit(1);
