@@ -9,6 +9,7 @@ endforeach()
 set(ports_8d9fa19 8814f5e)
 set(ports_c28e5aa c03c8b7)
 set(ports_c80228f 8814f5e)
+set(ports_42ea69a c03c8b7)
 
 # compat_program(NAME SOURCE LIBRARY...) makes a program of a user of the library. Those that include
 # <libraft/raft.hpp> share it precompiled; in the others it would hide a missing include.
@@ -45,57 +46,19 @@ add_dependencies(raft_tests compat_programs)
 raft_test(compat_test USES libraft::raft libraft::sim
   SOURCES interface_test.cpp interface_b8cf9d4_test.cpp interface_9ee54bd_test.cpp
           interface_8814f5e_test.cpp interface_c03c8b7_test.cpp interface_8d9fa19_test.cpp
-          interface_c28e5aa_test.cpp interface_c80228f_test.cpp
+          interface_c28e5aa_test.cpp interface_c80228f_test.cpp interface_42ea69a_test.cpp
           examples/c28e5aa/frameworks/with_catch2.cpp)
 raft_test(compat_core_test USES libraft::core
   SOURCES core_9ee54bd_test.cpp core_8814f5e_test.cpp core_c03c8b7_test.cpp)
 
 compat_program(library_user library_user.cpp libraft::raft)
 compat_program(groups_user groups_user.cpp libraft::raft)
-compat_program(aa8bf2e_counter examples/aa8bf2e/counter.cpp libraft::raft)
-compat_program(aa8bf2e_readme examples/aa8bf2e/readme.cpp libraft::raft)
-compat_program(aa8bf2e_simulate_my_machine examples/aa8bf2e/simulate_my_machine.cpp libraft::sim)
-compat_program(c412ef1_counter examples/c412ef1/counter.cpp libraft::raft)
-compat_program(c412ef1_readme examples/c412ef1/readme.cpp libraft::raft)
-compat_program(c412ef1_simulate_my_machine examples/c412ef1/simulate_my_machine.cpp libraft::sim)
-compat_program(c412ef1_three_nodes examples/c412ef1/three_nodes.cpp libraft::raft)
-compat_program(b8cf9d4_readme examples/b8cf9d4/readme.cpp libraft::raft)
-compat_program(b8cf9d4_rocksdb_node examples/b8cf9d4/rocksdb_node.cpp libraft::raft)
-compat_program(b8cf9d4_shards examples/b8cf9d4/shards.cpp libraft::raft)
-compat_program(b8cf9d4_simulate_an_upgrade examples/b8cf9d4/simulate_an_upgrade.cpp libraft::sim)
-compat_program(b8cf9d4_simulate_rocksdb examples/b8cf9d4/simulate_rocksdb.cpp
-  libraft::sim libraft::rocksdb)
-compat_program(9ee54bd_change_feed examples/9ee54bd/change_feed.cpp libraft::raft)
-compat_program(9ee54bd_simulate_rocksdb examples/9ee54bd/simulate_rocksdb.cpp
-  libraft::sim libraft::rocksdb)
-compat_program(8814f5e_change_feed examples/8814f5e/change_feed.cpp libraft::raft)
-compat_program(8814f5e_drive_the_core examples/8814f5e/drive_the_core.cpp libraft::core)
-compat_program(8814f5e_tutorial_main examples/8814f5e/tutorial/main.cpp libraft::raft)
-compat_program(8814f5e_tutorial_simulate examples/8814f5e/tutorial/simulate.cpp libraft::sim)
-add_library(c03c8b7_json STATIC EXCLUDE_FROM_ALL examples/c03c8b7/ledger/json.cpp)
-target_link_libraries(c03c8b7_json PUBLIC Boost::headers PRIVATE test_flags)
-compat_program(c03c8b7_ledger examples/c03c8b7/ledger/main.cpp c03c8b7_json libraft::raft)
-compat_program(c03c8b7_simulate_ledger examples/c03c8b7/ledger/simulate.cpp
-  c03c8b7_json libraft::sim)
-compat_program(8d9fa19_drive_the_core examples/8d9fa19/drive_the_core.cpp libraft::core)
-compat_program(8d9fa19_readme examples/8d9fa19/readme.cpp libraft::sim)
-compat_program(8d9fa19_partition examples/8d9fa19/tutorial/partition.cpp libraft::sim)
-target_include_directories(8d9fa19_partition PRIVATE examples/8814f5e/tutorial)
-compat_program(8d9fa19_test_ledger examples/8d9fa19/ledger/test.cpp c03c8b7_json libraft::sim)
-target_include_directories(8d9fa19_test_ledger PRIVATE examples/c03c8b7/ledger)
-compat_program(c28e5aa_readme examples/c28e5aa/readme.cpp libraft::sim)
-compat_program(c28e5aa_partition examples/c28e5aa/tutorial/partition.cpp libraft::sim)
-compat_program(c28e5aa_test_ledger examples/c28e5aa/ledger/test.cpp c03c8b7_json libraft::sim)
-target_include_directories(c28e5aa_test_ledger PRIVATE
-  examples/8d9fa19/ledger examples/c03c8b7/ledger)
-find_package(GTest CONFIG QUIET)
-if(GTest_FOUND)  # Otherwise tests/test_cluster reports a skipped test.
-  compat_program(c28e5aa_with_googletest examples/c28e5aa/frameworks/with_googletest.cpp
-    libraft::sim GTest::gtest_main)
-  raft_register(compat.googletest.c28e5aa COMMAND c28e5aa_with_googletest)
-endif()
-foreach(release ${releases})
+include(${CMAKE_CURRENT_SOURCE_DIR}/examples.cmake)
+raft_register(compat.same_code COMMAND ${python} -B ${CMAKE_CURRENT_SOURCE_DIR}/same_code_test.py)
+foreach(release ${releases} 42ea69a)
   compat_test(examples.${release} examples examples.py ${CMAKE_CURRENT_BINARY_DIR} ${release})
+endforeach()
+foreach(release ${releases})
   compat_test(library.${release} library.${ports_${release}}
     opens_library.py $<TARGET_FILE:library_user> ${release} library)
 endforeach()
@@ -123,13 +86,13 @@ endif()
 add_dependencies(compat_programs kvserver)
 set(server $<TARGET_FILE:kvserver>)
 
-foreach(release ${releases} c80228f)
+foreach(release ${releases} c80228f 42ea69a)
   compat_test(opens.${release} stored.${ports_${release}} opens.py QUICK ${server} ${release})
 endforeach()
-# The checks of c80228f include all those from c412ef1 on, and one of them starts a stored node.
+# The checks of 42ea69a include all those from c412ef1 on, and one of them starts a stored node.
 compat_test(surface.aa8bf2e own surface.py ${server} aa8bf2e)
-compat_test(surface.c80228f stored.b8cf9d4 surface.py ${server} c80228f)
-compat_test(kvctl.c80228f own kvctl_surface.py ${server} $<TARGET_FILE:kvctl>)
+compat_test(surface.42ea69a stored.b8cf9d4 surface.py ${server} 42ea69a)
+compat_test(kvctl.42ea69a own kvctl_surface.py ${server} $<TARGET_FILE:kvctl>)
 
 # The program in C++ gets a copy of cache.hpp alone, and no library but those that the manual names.
 set(clients ${PROJECT_SOURCE_DIR}/kvserver/clients)
@@ -178,11 +141,11 @@ endfunction()
 compat_rolling(c412ef1 rocksdb)
 compat_rolling(b8cf9d4 memory)
 compat_rolling(9ee54bd memory rocksdb)
-compat_rolling(c80228f memory rocksdb)
+compat_rolling(42ea69a memory rocksdb)
 foreach(store memory rocksdb)
-  compat_test(mixed.c80228f.${store} own
-    mixed.py ${server} c80228f ${CMAKE_CURRENT_BINARY_DIR}/c80228f/kvserver ${store})
-  set_property(TEST ${test_prefix}compat.mixed.c80228f.${store} PROPERTY FIXTURES_REQUIRED c80228f)
+  compat_test(mixed.42ea69a.${store} own
+    mixed.py ${server} 42ea69a ${CMAKE_CURRENT_BINARY_DIR}/42ea69a/kvserver ${store})
+  set_property(TEST ${test_prefix}compat.mixed.42ea69a.${store} PROPERTY FIXTURES_REQUIRED 42ea69a)
 endforeach()
 compat_test(converts.previous stored.aa8bf2e
   converts.py previous ${server} ${CMAKE_CURRENT_BINARY_DIR}/c412ef1/kvserver)

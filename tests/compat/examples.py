@@ -2,12 +2,16 @@
 """examples.py FOLDER RELEASE: runs that release's examples, which were built into FOLDER."""
 import os
 import re
+import shutil
+import socket
 import subprocess
 import sys
 import tempfile
 
-from rig.checks import expect
-from rig.process import Console, scratch
+from rig.checks import PATIENCE, expect, wait_for
+from rig.ports import HOST, take_ports
+from rig.process import Console, Process, scratch
+from rig.tls import tls_flags
 
 MEMBERS = ["127.0.0.1:24677", "127.0.0.1:24678", "127.0.0.1:24679"]
 # The requests of each start of the ledger, and a pattern for its answers.
@@ -34,6 +38,25 @@ def follow_tutorial(program, folder):
         expect(answer.endswith(ending), f"{node} answers {line!r} with {answer!r}")
 
 
+def count_in_existing_server(program, folder):
+    """One node answers pipelined requests, and keeps its count over a restart."""
+    port, = take_ports(1)
+    node = Process(folder, "counters")
+
+    def ask(requests):
+        with socket.create_connection((HOST, port), PATIENCE) as connection:
+            connection.sendall(requests.encode())
+            connection.shutdown(socket.SHUT_WR)
+            return connection.makefile().read()
+
+    for wanted in ("2\n5\n5\n", "7\n10\n10\n"):
+        node.launch([program, str(port), "1", MEMBERS[0]])
+        wait_for([node], lambda: ask("role\n") == "leader\n", "it leads", PATIENCE)
+        replies = ask("add a 2 3600000\nadd a 3 3600000\nget a\n")
+        expect(replies == wanted, f"{node} answers {replies!r}, not {wanted!r}")
+        expect(node.stop() == 0, f"{node} does not end cleanly")
+
+
 def main(programs, release, folder):
     def start(name, *words, cwd=folder):
         program = os.path.join(os.path.abspath(programs), f"{release}_{name}")
@@ -52,6 +75,21 @@ def main(programs, release, folder):
         printed = output(process, text)
         expect(printed == wanted, f"{process.args} printed {printed!r}, not {wanted!r}")
 
+    def check_ledger(*flags):
+        for requests, answers in LEDGER_RUNS:
+            ledger = start("ledger", "--id=1", "--data=node-1", f"--members={MEMBERS[0]}",
+                           "--feed=feed", "--priority=2", *flags)
+            printed = output(ledger, requests)
+            expect(re.match(answers, printed), f"the ledger answers {requests!r} with {printed!r}")
+
+    if release == "42ea69a":
+        tls_flags(folder)
+        shutil.copy(f"{folder}/node.pem", f"{folder}/ca.pem")
+        check_ledger("--tls=.")
+        check(start("test_counters"), "")
+        count_in_existing_server(os.path.abspath(f"{programs}/{release}_counters"),
+                                 tempfile.mkdtemp(dir=folder))
+        return
     if release == "8d9fa19":
         check(start("drive_the_core"), "1: ab\n2: ab\n3: ab\n")
     if release in ("8d9fa19", "c28e5aa"):
@@ -60,11 +98,7 @@ def main(programs, release, folder):
         check(start("test_ledger"), "")
         return
     if release == "c03c8b7":
-        for requests, answers in LEDGER_RUNS:
-            ledger = start("ledger", "--id=1", "--data=node-1", f"--members={MEMBERS[0]}",
-                           "--feed=feed", "--priority=2")
-            printed = output(ledger, requests)
-            expect(re.match(answers, printed), f"the ledger answers {requests!r} with {printed!r}")
+        check_ledger()
         quiet, counters, replay, packets = (
             output(start("simulate_ledger", *words.split()))
             for words in ("1..2", "1..2 --counters", "1", "1 --packets"))

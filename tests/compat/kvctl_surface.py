@@ -1,15 +1,17 @@
 #!/usr/bin/env -S python3 -B
-"""kvctl_surface.py KVSERVER KVCTL: does a script for the kvctl of release c80228f still work?
+"""kvctl_surface.py KVSERVER KVCTL: does a script for the kvctl of release 42ea69a still work?
 
 Uses each command, option, variable and exit code, on two nodes with TLS and tokens. Further JSON
 fields, further lines after a message, and anything on the standard error never fail a check.
 The checks include those of all releases from 8814f5e on.
 """
+import http.server
 import json
 import os
 import socket
 import subprocess
 import sys
+import threading
 
 from rig.checks import PATIENCE, expect, wait_for
 from rig.cluster import Cluster
@@ -145,6 +147,17 @@ def options_and_exit_codes(kvctl, node):
         kvctl.prints(b"", f"put a b {there} --timeout=100ms", code=5)
 
 
+def another_web_server(kvctl):
+    class NotFound(http.server.BaseHTTPRequestHandler):
+        def do_GET(self):
+            self.send_error(404)
+
+    with http.server.ThreadingHTTPServer((HOST, 0), NotFound) as other:
+        threading.Thread(target=other.serve_forever, daemon=True).start()
+        kvctl.prints(b"", f"get a --urls=http://{HOST}:{other.server_port}", code=7)
+        other.shutdown()
+
+
 def backups(kvctl, node):
     size = kvctl.json("backup saved --stale", {"bytes": int, "file": "saved"})["bytes"]
     expect(size == (kvctl.folder / "saved").stat().st_size, "a backup has another size")
@@ -217,6 +230,7 @@ def main(server, program):
         values_from_files(kvctl)
         prefixes(kvctl)
         options_and_exit_codes(kvctl, first)
+        another_web_server(kvctl)
         backups(kvctl, first)
         warnings(kvctl, first)
         administration(kvctl, cluster)

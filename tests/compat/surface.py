@@ -31,6 +31,7 @@ OLD = ("aa8bf2e",)
 V1, V2, V3, V4 = map(since, ("c412ef1", "b8cf9d4", "9ee54bd", "8814f5e"))
 ALL = OLD + V1
 SINCE_0_5, SINCE_0_6, SINCE_0_7 = map(since, ("c03c8b7", "8d9fa19", "c28e5aa"))
+SINCE_0_9 = since("42ea69a")
 
 # Checks of aa8bf2e that c412ef1 contradicts by a documented meaning or a guard. The later release
 # counts.
@@ -398,6 +399,12 @@ REQUESTS = {
         ("POST /v1/batch", 400, dict(send=b'[{"op":"get","key":"a","key":"b"}]')),
         ("DELETE /v1/kv?prefix=none/", 400, dict(with_={"Idempotency-Key": "all"})),
         ("GET /v1/kv?" + "&".join(["key=a"] * 129), 400, {}),
+    ],
+    SINCE_0_9: [
+        ("GET /readyz?allow_full=true", 200, dict(has=b"[+]storage ok\n")),
+        ("GET /openapi.json", 200, dict(has=b'"allow_full"')),
+        ("GET /v1/kv/absent", 404, dict(has=b'"detail":"no such key"')),
+        ("GET /nowhere", 404, dict(has=b'"detail":"no such route')),
     ],
 }
 

@@ -39,7 +39,7 @@ if(NOT LIBRAFT_SANITIZE)
 
   add_executable(simulate_an_upgrade EXCLUDE_FROM_ALL
     ${PROJECT_SOURCE_DIR}/libraft/examples/simulate_an_upgrade.cpp)
-  target_link_libraries(simulate_an_upgrade PRIVATE raft_sim libraft_flags)
+  target_link_libraries(simulate_an_upgrade PRIVATE libraft::sim libraft_flags)
   add_dependencies(raft_tests simulate_an_upgrade)
   raft_register(sim_upgrade_example COMMAND simulate_an_upgrade 1..30)
 
