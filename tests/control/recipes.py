@@ -52,6 +52,7 @@ def members_are_drained_moved_replaced_and_added(folder):
     three.run()
     removal = advice_in(three.shows("another data directory", 1), "remove", DIRECTORY=one.directory)
     three.stop()
+    exits(0, "raftctl remove DIRECTORY 3", "inspect", three.directory)
     one.shows("leader", 0)
     must(*advice_in(must(*removal), "join", DIRECTORY=three.directory))
     three.run()

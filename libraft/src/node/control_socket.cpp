@@ -164,8 +164,9 @@ class ControlCommand {
 
   Outcome transfer(Group& group) const {
     call([&](auto token) { group.async_transfer_leadership(request_.id, std::move(token)); });
-    return say(request_.id ? "node " + to_string(request_.id) + " leads\n"
-                           : "transferred the leadership\n");
+    const control::NodeView view = look(group.id());
+    const NodeId leader = request_.id || view.groups.empty() ? request_.id : view.groups[0].leader;
+    return say(leader ? "node " + to_string(leader) + " leads\n" : "transferred the leadership\n");
   }
 
   Outcome add(Group& group) const {
