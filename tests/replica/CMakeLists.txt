@@ -6,6 +6,7 @@ set_target_properties(replica_by_hand PROPERTIES UNITY_BUILD ON POSITION_INDEPEN
 target_precompile_headers(replica_by_hand REUSE_FROM catch_main)
 
 raft_test(replica_parts_test QUICK SOURCES
+  backlog_test.cpp
   callers_test.cpp
   disk_share_test.cpp
   ending_test.cpp

@@ -107,7 +107,7 @@ bool HandGroup::move(HandNode& node) {
   node.replica->pump();
   const int wakes = node.driver.wakes;
   node.replica->run_completions();
-  moved = moved || node.driver.wakes != wakes;
+  moved = moved || (node.driver.wakes != wakes && !node.driver.is_out_of_time);
   if (!node.worker.waiting.empty() && !held_.contains(node.id)) {
     node.worker.run_one();
     moved = true;

@@ -70,6 +70,7 @@ struct HandDriver final : replica::Driver {
     ++wakes;
   }
   replica::Budgets& budgets() override { return shared; }
+  bool has_time_to_apply() const override { return !is_out_of_time; }
   void leader_changed(GroupId, NodeId, Term) override {}
   void failed(GroupId, const Error& why) override { failures.push_back(why); }
   void judge_again(NodeId peer) override { judged_again.insert(peer); }
@@ -85,6 +86,7 @@ struct HandDriver final : replica::Driver {
 
   replica::Budgets shared;
   bool lets_sleep = false;
+  bool is_out_of_time = false;  ///< A non-blocking state machine's entries wait meanwhile.
   bool next_wake_throws = false;
   Instant time{std::chrono::hours(1)};
   int wakes = 0;
@@ -98,13 +100,14 @@ struct HandProcess final : replica::HostDriver {
   Instant now() override { return time; }
   replica::Home home() const override { return {"here", "there", {}}; }
   Transport& transport() override { return reaches_nobody; }
-  void wake() override {}
+  void wake() override { is_woken = true; }
   void opened(GroupId) override {}
   void leader_changed(GroupId, NodeId, Term) override {}
   void failed(GroupId, const Error&) override {}
 
   Instant time{std::chrono::hours(1)};
   HandTransport reaches_nobody;
+  bool is_woken = false;
 };
 
 /// Writes and confirms before the call returns, or never.

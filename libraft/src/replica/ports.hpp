@@ -101,6 +101,11 @@ class Driver {
   virtual void wake(GroupId group) = 0;
   /// The same for all groups of the node.
   virtual Budgets& budgets() = 0;
+  /// Whether a non-blocking state machine may begin another apply job on this thread. If not, its
+  /// entries wait for a later turn, so that sockets and timers are served in between.
+  virtual bool has_time_to_apply() const { return true; }
+  /// Reports how long an apply job has held this thread.
+  virtual void applied_for(Duration) {}
   /// Whether a leader is to flush its messages before it writes, and not at the end of the turn.
   virtual bool flushes_early() { return true; }
   /// Whether several groups share the node's heartbeats, so that it pays to let them sleep.

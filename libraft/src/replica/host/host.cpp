@@ -289,15 +289,24 @@ bool Host::flushes_early() {
 // Groups to which nothing has happened cost nothing: there may be thousands.
 void Host::turn() {
   turning_.merge(std::exchange(woken_, {}));
-  for (const GroupId group : turning_) {
-    if (Replica* awake = replica(group)) {
-      awake->pump();
-      disconnect_replaced(*awake);
-    }
-  }
+  apply_time_ = {};
+  const auto first = turning_.lower_bound(std::exchange(first_to_pump_, {}));
+  for (auto at = first; at != turning_.end(); ++at) pump(*at);
+  for (auto at = turning_.begin(); at != first; ++at) pump(*at);
   // A group that has just failed needs its connections for its last answers.
   if (peers_changed_ && !has_new_failure_ && now() >= no_peer_update_before_) update_peers();
   driver_.transport().flush();
+}
+
+// The group that uses up the time for applying comes last in the next turn, so that its backlog
+// does not starve the other groups.
+void Host::pump(GroupId group) {
+  Replica* const awake = replica(group);
+  if (awake == nullptr) return;
+  const bool had_time = has_time_to_apply();
+  awake->pump();
+  if (had_time && !has_time_to_apply()) first_to_pump_ = GroupId{group.value + 1};
+  disconnect_replaced(*awake);
 }
 
 // A failed group's connections are closed in the next turn, after its last answers.

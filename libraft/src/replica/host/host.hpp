@@ -2,6 +2,7 @@
 // turn, and shuts down in order.
 #pragma once
 
+#include <chrono>
 #include <functional>
 #include <map>
 #include <memory>
@@ -97,6 +98,10 @@ class HostedGroup final {
 /// One per running node. Used by one thread, except for what groups ask for while they are opened.
 class Host : public TransportHandler, public Driver {
  public:
+  /// When the non-blocking state machines of all groups together have applied entries for this
+  /// long, their remaining entries wait for the next turn.
+  static constexpr Duration apply_time_max = std::chrono::milliseconds(10);
+
   Host(HostDriver& driver, IdentityKeeper& identity, util::Log log);
   ~Host() override;
 
@@ -138,6 +143,8 @@ class Host : public TransportHandler, public Driver {
   Instant now() override { return driver_.now(); }
   void wake(GroupId group) override;
   Budgets& budgets() override { return budgets_; }
+  bool has_time_to_apply() const override { return apply_time_ < apply_time_max; }
+  void applied_for(Duration took) override { apply_time_ += took; }
   bool flushes_early() override;
   bool shares_heartbeats() const override { return groups_.size() > 1; }
   std::optional<LastHeartbeat> last_heartbeat(NodeId peer) override {
@@ -169,6 +176,7 @@ class Host : public TransportHandler, public Driver {
   template <class Call>
   void for_each_replica(Call call) const;
   Replica* replica(GroupId group) const;
+  void pump(GroupId group);
   std::vector<const Replica*> working_replicas() const;
   std::optional<Refused> go_with(const Hello& hello);
   void expelled_by(const Hello& peer, const Refused& why);
@@ -188,6 +196,8 @@ class Host : public TransportHandler, public Driver {
   std::set<GroupId> turning_;  ///< Have had a part in this one, and may have completions to run.
   std::set<GroupId> failed_;
   std::set<GroupId> stopped_;  ///< Have run in this process before.
+  Duration apply_time_{0};     ///< Spent on this thread since the last turn began.
+  GroupId first_to_pump_;      ///< The next turn begins with this group, or the next higher one.
   FounderChoice founder_choice_;
   Budgets budgets_;
   Gatekeeper gatekeeper_;

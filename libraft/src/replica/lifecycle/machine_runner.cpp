@@ -58,8 +58,14 @@ bool MachineRunner::has_trouble() const { return machine_->damage().has_value();
 
 void MachineRunner::go_on() {
   if (state_.job() || state_.is_idle() || std::exchange(is_driving_, true)) return;
-  while (const Job* job = state_.begin_job(listener_.circumstances())) start(*job);
+  while (const Job* job = begin_job()) start(*job);
   is_driving_ = false;
+}
+
+const Job* MachineRunner::begin_job() {
+  Circumstances circumstances = listener_.circumstances();
+  if (!may_block_ && !ports_.driver.has_time_to_apply()) circumstances.may_apply = false;
+  return state_.begin_job(circumstances);
 }
 
 void MachineRunner::start(const Job& job) {
@@ -85,8 +91,11 @@ void MachineRunner::start(const Job& job) {
     if (job.kind == Kind::keep) return ports_.worker.run(run, keep_files);
     return ports_.worker.run(run, go_on_after_worker);
   }
+  const Kind kind = job.kind;  // finish() destroys the job.
+  const Instant begun = piece_.begun;
   run();
-  job.kind == Kind::keep ? keep_files() : finish();
+  kind == Kind::keep ? keep_files() : finish();
+  if (kind == Kind::apply) ports_.driver.applied_for(ports_.driver.now() - begun);
 }
 
 void MachineRunner::finish() {

@@ -55,7 +55,8 @@ class MachineRunner {
   /// Handles the event, and starts the next job. If the state machine is non-blocking, jobs may run
   /// before this call returns.
   void handle(Event event);
-  /// Starts the next state machine job, if one is ready and none is running.
+  /// Starts the next state machine job, if one is ready and none is running. A non-blocking state
+  /// machine runs job after job, but applies entries only while Driver::has_time_to_apply().
   void go_on();
   /// Polls a durable state machine for its durable index and for any corruption that it has found.
   void look();
@@ -79,6 +80,7 @@ class MachineRunner {
  private:
   std::optional<Job> change(Event event);
   std::optional<Error> read_durable_index();
+  const Job* begin_job();
   void start(const Job& job);
   Result<void> carry_out(const Job& job);
   Result<void> apply(const Job& job);

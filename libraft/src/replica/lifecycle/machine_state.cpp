@@ -216,7 +216,7 @@ const Job* MachineState::begin_job(const Circumstances& circumstances) {
 
 std::optional<Job> MachineState::choose(PendingWork& open, const Circumstances& circumstances) {
   const auto* const blocked = std::get_if<Blocked>(&condition_);
-  const bool applies = !open.entries.empty() && circumstances.takes_replies;
+  const bool applies = !open.entries.empty() && circumstances.may_apply;
   const bool commits = blocked != nullptr && circumstances.now >= blocked->shortage.until;
   if (has_just_applied_ || !(applies || commits)) {
     if (blocked == nullptr && std::exchange(open.capture, false)) return Job{Kind::capture};

@@ -155,8 +155,9 @@ using Event = std::variant<EntriesCommitted, ReadAsked, CaptureAsked, FlushAsked
 struct Circumstances {
   Instant now;
   bool may_heal = false;
-  /// False while too many replies are waiting to be delivered. No apply job starts meanwhile.
-  bool takes_replies = true;
+  /// Whether an apply job may start. False while too many replies are waiting to be delivered, or
+  /// while a non-blocking state machine waits for the next turn.
+  bool may_apply = true;
 };
 
 /// Schedules the state machine's jobs, one at a time. The next job is chosen only when the previous
