@@ -69,6 +69,20 @@ class Process::WatchedHost final : public replica::Host {
     Host::receiving(peer, purpose);
   }
 
+  // The simulated clock stands still within an event. So where applies hold up the thread, a job
+  // that leaves a backlog counts as having taken all the time of its turn.
+  void applied_for(Duration) override {
+    constexpr std::uint64_t backlog_min = 16;
+    if (!world_.profile().has(Fault::blocking_sync)) return;
+    for (const auto& [id, group] : process_.groups_) {
+      if (!group->replica()) continue;
+      const core::Core& core = group->replica()->core();
+      if (core.commit().value >= core.applied_index().value + backlog_min) {
+        return Host::applied_for(apply_time_max);
+      }
+    }
+  }
+
   void received(GroupId id, Message message) override {
     GroupLife* const group = process_.group(id);
     if (group == nullptr || !group->replica() || !world_.has(message.from)) {
@@ -330,19 +344,24 @@ void Process::elsewhere(Duration delay, Events::Function function) {
 }
 
 void Process::turn() {
-  while (transport_ && std::exchange(is_woken_, false)) {
+  bool yields = false;
+  while (!yields && transport_ && std::exchange(is_woken_, false)) {
     host_->turn();
     // The checkers must know what this turn has committed before callers get their answers.
     for (const auto& [id, group] : groups_) group->stepped();
     host_->run_completions();
+    yields = is_woken_ && !host_->has_time_to_apply();
   }
   if (has_unsent_) world_.violated({}, "V25", node_name(node_.id) + " leaves a message unsent");
   for (const auto& [id, group] : groups_) {
     group->stepped();
-    group->check_turn_ended();
+    if (!yields) group->check_turn_ended();
     group->flush_if_wanted();
   }
-  conduct_.turn_ended();
+  if (!yields) return conduct_.turn_ended();
+  // Other events may come before the next turn, so the checks that need an idle host wait.
+  world_.effects().reach("backlog applied in several turns");
+  after(Duration{0}, [] {});
 }
 
 void Process::tick() {
