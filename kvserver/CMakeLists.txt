@@ -15,7 +15,7 @@ add_library(kvserver_http STATIC EXCLUDE_FROM_ALL
   cache/admission.cpp cache/cache.cpp cache/group_backend.cpp cache/housekeeper.cpp cache/job.cpp cache/proposals.cpp
   cache/read_marks.cpp cache/reads.cpp cache/scheduler.cpp cache/watchers.cpp cache/writes.cpp
   http/client.cpp http/client_socket.cpp http/http_server.cpp http/io_loop.cpp http/pipeline.cpp http/problem.cpp
-  http/request_reader.cpp http/response.cpp http/session.cpp http/silence.cpp http/tls.cpp
+  http/request_reader.cpp http/response.cpp http/session.cpp http/silence.cpp http/tls.cpp http/tls_filter.cpp
   input/lines.cpp input/paths.cpp input/values.cpp
   legacy/converter.cpp
   process/bench.cpp process/caretaker.cpp process/cores.cpp process/data_folder.cpp process/find_cluster.cpp process/offline.cpp process/options.cpp

@@ -16,7 +16,10 @@
 
 namespace kv {
 
+class TlsFilter;
+
 /// A buffered connection to one client, with optional TLS. Use it only on the socket's executor.
+/// All sizes, also those in the server's counters, are of plaintext.
 class ClientSocket {
  public:
   /// The object that owns the socket. Pending socket operations keep it alive.
@@ -33,7 +36,7 @@ class ClientSocket {
   ClientSocket(const ClientSocket&) = delete;
   ClientSocket& operator=(const ClientSocket&) = delete;
 
-  /// Starts the TLS handshake, if the server uses TLS.
+  /// Call it first. With TLS, receive() and flush() then carry out the handshake.
   void start(std::weak_ptr<Owner> owner);
   /// The client's IP address.
   std::string peer() const;
@@ -71,23 +74,23 @@ class ClientSocket {
   bool is_sending() const { return is_sending_; }
   std::size_t unsent() const { return out_.size() + sending_.size() - sent_; }
   /// Returns the time at which the last asynchronous write completed. Writes are asynchronous if
-  /// the kernel's send buffer is full or TLS is in use.
+  /// the kernel's send buffer is full, or if there is much to encrypt.
   HttpShared::Clock::time_point drained_at() const { return drained_at_; }
   /// Whether a write is pending and the client reads too slowly. With the default HttpLimits, the
   /// client must read 10 KiB every 10 seconds (`write_grace`). `periods` multiplies the time
   /// allowed.
   bool is_reader_slow(int periods);
 
-  /// Closes the sending side. The socket can still receive.
+  /// Closes the sending side, after the closing alert of TLS. The socket can still receive. No
+  /// write may be pending.
   void shut_down();
-  /// Logs the error and closes the socket.
-  void lose(const boost::system::error_code& error);
+  /// Logs the reason and closes the socket.
+  void lose(const std::string& why);
   void close();
   bool is_closed() const { return state_ == State::closed; }
 
  private:
-  enum class State : std::uint8_t { greeting, open, parting, parted, closed };
-  struct Tls;
+  enum class State : std::uint8_t { greeting, open, parting, closed };
   struct Arrival {
     std::uint64_t end;  ///< The value of `received_` after this read.
     HttpShared::Clock::time_point at;
@@ -95,16 +98,20 @@ class ClientSocket {
 
   void make_room(std::size_t bytes);
   void received(const boost::system::error_code& error, std::size_t bytes);
+  std::size_t decrypt_last(std::size_t bytes);
   void note_arrival(std::size_t bytes);
-  void send_rest();
-  void sent(const boost::system::error_code& error, std::size_t bytes);
+  bool has_records() const;
+  void send(int writes_max);
+  void send_later();
   void all_sent();
+  void stop_sending();
+  void break_off();
 
   boost::asio::ip::tcp::socket socket_;
   HttpShared& shared_;
   const HttpSetup& setup_ = *shared_.setup;
   std::weak_ptr<Owner> owner_;
-  std::unique_ptr<Tls> tls_;  // Null for plain HTTP.
+  std::unique_ptr<TlsFilter> tls_;  // Null for plain HTTP.
   State state_ = State::open;
   bool lacks_tls_ = false;
 
@@ -119,8 +126,8 @@ class ClientSocket {
   bool is_receiving_ = false;
   boost::system::error_code input_error_;
 
-  // `out_` collects replies for the next write. `sending_` is being written and must not change
-  // meanwhile; its first `sent_` bytes have been sent.
+  // `out_` collects replies for the next write. `sending_` is being written; its first `sent_`
+  // bytes have been sent.
   std::string out_;
   std::string sending_;
   std::size_t sent_ = 0;

@@ -143,7 +143,7 @@ class Session final : public HttpSession,
     if (phase_ == Phase::lingering) {
       if (!socket_.input().empty()) since_ = shared_->now;
       socket_.consume(socket_.input().size());
-      if (socket_.input_error()) socket_.close();
+      if (socket_.input_error() && !socket_.is_sending()) socket_.close();
     }
     if (socket_.is_closed()) return close();
     if (phase_ != Phase::ending && socket_.input().size() < advance_bytes_max) receive();
@@ -187,11 +187,12 @@ class Session final : public HttpSession,
       }
     }
     if (!run_->empty()) return submit();
-    // Part of a request is no request. What was answered before is still sent.
-    if (socket_.is_at_end() && socket_.is_sending()) {
+    // Part of a request is no request. What was answered before is still sent, and so is the
+    // closing alert of TLS.
+    if (socket_.is_at_end() && (socket_.is_sending() || socket_.is_encrypted())) {
       phase_ = Phase::ending;
     } else if (socket_.input_error()) {
-      socket_.lose(socket_.input_error());
+      socket_.lose(socket_.input_error().message());
     } else {
       if (has_head() && !std::exchange(awaits_body_, true)) await_body();
       socket_.forget_arrivals();
@@ -352,7 +353,7 @@ class Session final : public HttpSession,
   // watches or polls.
   void attend_to_pipeline() {
     if (socket_.input_error() && phase_ == Phase::streaming) {
-      if (!socket_.is_at_end()) return socket_.lose(socket_.input_error());
+      if (!socket_.is_at_end()) return socket_.lose(socket_.input_error().message());
       if ((*run_)[replied_ - 1]->outcome == Exchange::Outcome::endless_stream) {
         phase_ = Phase::ending;
         return;

@@ -28,9 +28,12 @@ raft_test(http_test QUICK
     service_test.cpp
     store_choice_test.cpp
     target_test.cpp
+    tls_connection_test.cpp
+    tls_filter_test.cpp
     tokens_test.cpp
     watch_test.cpp
     ${PROJECT_SOURCE_DIR}/tests/support/certificates.cpp
+    ${PROJECT_SOURCE_DIR}/tests/support/tls_peer.cpp
   USES kvserver_http libraft::raft)
 target_compile_definitions(http_test PRIVATE HTTP_API_DOCUMENT="${PROJECT_SOURCE_DIR}/docs/server/http-api.md")
 

@@ -7,6 +7,8 @@ import re
 import resource
 import socket
 import ssl
+import statistics
+import struct
 import sys
 import threading
 import time
@@ -23,6 +25,7 @@ ADMIN = "9d1c5e0b7a3f4862c1d0"
 UPLOAD = b"POST /v1/batch HTTP/1.1\r\nHost: localhost\r\nContent-Length: 6000000\r\n"
 REPEATED = b"Accept: " + b"x" * 30_000 + b"\r\n" + b"Accept: x\r\n" * 96
 CLOSED_AT_LIMIT = 'kv_http_connections_closed_total{reason="limit"}'
+TCPI_DATA_SEGS_IN = 152  # The offset of that field in Linux's struct tcp_info.
 
 
 @contextlib.contextmanager
@@ -125,13 +128,40 @@ def honest_clients_may_all_connect_before_they_ask(kvserver):
             is_served(connection)
 
 
+def connections_are_cheap(kvserver):
+    """Catches buffers that an idle connection keeps, and a packet for each record of a reply."""
+    def resident_kib():
+        status = Path(f"/proc/{node.process.pid}/status").read_text()
+        return int(re.search(r"RssAnon:\s+(\d+)", status)[1])
+
+    def packets():
+        info = reader.sock.getsockopt(socket.IPPROTO_TCP, socket.TCP_INFO, 256)
+        return struct.unpack_from("I", info, TCPI_DATA_SEGS_IN)[0]
+
+    with capped_node(kvserver, 0) as node:
+        reader, counts, idle = connected(node), [], []
+        is_served(reader, "PUT", b"v" * 100_000)
+        for _ in range(41):
+            before = packets()
+            is_served(reader)
+            counts.append(packets() - before)
+        before = resident_kib()
+        for _ in range(500):
+            idle.append(connected(node))
+            is_served(idle[-1])
+        kib, count = (resident_kib() - before) / len(idle), statistics.median(counts)
+        print(f"an idle connection holds {kib:.1f} KiB, and 100 kB arrive in {count} packets")
+        expect(kib <= 32 and count <= 5, "a connection costs too much")
+
+
 def main(kvserver, *only):
     most = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
     if most < 16384:
         return skip("the hard limit of open files is below 16,384")
     resource.setrlimit(resource.RLIMIT_NOFILE, (most, most))
     return run_cases([a_client_with_a_token_is_served_beside_a_crowd,
-                      honest_clients_may_all_connect_before_they_ask], kvserver, only)
+                      honest_clients_may_all_connect_before_they_ask,
+                      connections_are_cheap], kvserver, only)
 
 
 if __name__ == "__main__":

@@ -41,10 +41,12 @@ raft_test_program(system_test
     store_test.cpp
     sync_test.cpp
     three_nodes_test.cpp
+    tls_test.cpp
     token_test.cpp
     watch_test.cpp
     write_load.cpp
     ${PROJECT_SOURCE_DIR}/tests/support/certificates.cpp
+    ${PROJECT_SOURCE_DIR}/tests/support/tls_peer.cpp
   USES Boost::headers OpenSSL::SSL Threads::Threads raft_util_headers)
 add_dependencies(system_test kvserver)
 add_dependencies(raft_tests raft-sim kvctl libraft_sim)  # The documents run and pack them.
@@ -95,7 +97,7 @@ function(register_kind prefix kind server patience)
   endif()
 endfunction()
 
-set(kinds crash membership session retry watch stop raft-port token)
+set(kinds crash membership session retry watch stop raft-port tls token)
 foreach(tree ${LIBRAFT_TEST_SERVERS})
   cmake_path(GET tree FILENAME name)
   foreach(kind ${kinds})
