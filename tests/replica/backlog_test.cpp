@@ -56,9 +56,9 @@ struct LoneHost final : replica::IdentityKeeper {
                  {machine, storage, node.worker, storage.store, node.disk.engine(), files}) {}
 
     replica::Replica& replica() { return *hosted.replica(); }
-    void propose(std::size_t count) {
+    void propose(std::size_t count, const Bytes& command = "c") {
       for (std::size_t number = 0; number < count; ++number) {
-        replica().propose({{}, 0, "c"}, replica::never,
+        replica().propose({{}, 0, command}, replica::never,
                           [this](Result<Applied> result) { replies.push_back(std::move(result)); });
       }
     }
@@ -166,6 +166,16 @@ TEST_CASE("a leader applies a backlog in short runs, without a worker, and repli
   }
   CHECK(answered.size() == backlog);
   CHECK(answered == group.machine.applied);
+}
+
+// A batch of 128 small keys is such a command.
+TEST_CASE("a run of large commands ends soon after its time is up", "[replica][backlog]") {
+  LoneHost node;
+  LoneHost::Group& group = node.lead();
+  group.propose(backlog, Bytes(4096, 'c'));
+  node.settle();
+  CHECK(node.applied() == backlog);
+  CHECK(node.longest_run == 16);  // Two jobs of 32 KiB take 16 ms.
 }
 
 // Replies in small portions would lead to small batches, and so to more syncs.

@@ -64,6 +64,7 @@ void MachineRunner::go_on() {
 
 const Job* MachineRunner::begin_job() {
   Circumstances circumstances = listener_.circumstances();
+  circumstances.may_block = may_block_;
   if (!may_block_ && !ports_.driver.has_time_to_apply()) circumstances.may_apply = false;
   return state_.begin_job(circumstances);
 }

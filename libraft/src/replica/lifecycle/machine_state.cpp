@@ -13,6 +13,9 @@ using Step = Healing::Step;
 
 /// An apply job handles at most this many entries, so that undelivered replies do not pile up.
 constexpr std::ptrdiff_t entries_per_job = 64;
+/// A job of a non-blocking state machine also ends with the entry that reaches this many bytes,
+/// because one command may hold hundreds of operations.
+constexpr std::size_t bytes_per_short_job = std::size_t{32} << 10;
 constexpr Duration commit_pause = std::chrono::milliseconds(200);
 
 bool lacks_space(const Result<void>& result) {
@@ -33,13 +36,16 @@ void end_pause(std::optional<Shortage>& shortage) {
   if (shortage) shortage->until = {};
 }
 
-std::vector<EntryPtr> take_run(std::deque<EntryPtr>& entries) {
+std::vector<EntryPtr> take_run(std::deque<EntryPtr>& entries, bool may_block) {
   const auto begin = entries.begin();
   const auto last = begin + std::min(entries_per_job, entries.end() - begin) - 1;
-  const auto is_compared = [](const EntryPtr& entry) {
-    return std::holds_alternative<Compare>(entry->body);
+  std::size_t bytes = 0;
+  const auto ends_job = [&](const EntryPtr& entry) {
+    if (const Command* command = entry->command()) bytes += command->bytes.size();
+    return std::holds_alternative<Compare>(entry->body) ||
+           (!may_block && bytes >= bytes_per_short_job);
   };
-  const auto end = std::find_if(begin, last, is_compared) + 1;
+  const auto end = std::find_if(begin, last, ends_job) + 1;
   std::vector<EntryPtr> run(std::make_move_iterator(begin), std::make_move_iterator(end));
   entries.erase(begin, end);
   return run;
@@ -225,7 +231,7 @@ std::optional<Job> MachineState::choose(PendingWork& open, const Circumstances& 
     }
     if (!open.reads.empty()) return Job{Kind::read, {}, std::exchange(open.reads, {})};
   }
-  if (applies) return Job{Kind::apply, take_run(open.entries)};
+  if (applies) return Job{Kind::apply, take_run(open.entries, circumstances.may_block)};
   return commits ? std::optional(Job{Kind::commit}) : std::nullopt;
 }
 

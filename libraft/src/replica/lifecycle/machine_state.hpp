@@ -158,6 +158,7 @@ struct Circumstances {
   /// Whether an apply job may start. False while too many replies are waiting to be delivered, or
   /// while a non-blocking state machine waits for the next turn.
   bool may_apply = true;
+  bool may_block = true;  ///< If false, jobs hold the replica's thread, so they must be short.
 };
 
 /// Schedules the state machine's jobs, one at a time. The next job is chosen only when the previous
