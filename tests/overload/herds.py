@@ -4,6 +4,7 @@ import base64
 import collections
 import contextlib
 import json
+import os
 import random
 import re
 import resource
@@ -30,9 +31,10 @@ class Case(NamedTuple):
     route: str  # As in /openapi.json.
     name: str
     target: str  # TIMEOUT stands for the timeout, and EVENTS for the index of the first event.
-    body: bytes = b""
+    body: bytes = b""  # CLIENT stands for the client's number, in six digits.
     enough: int = 1 << 40  # A client leaves when it has read so many bytes.
     is_limited: bool = False  # A documented limit refuses some of 30 clients.
+    is_backlog: bool = False  # The leader logs all requests before it can commit any.
 
 
 def puts(keys: Iterable[str], value: bytes) -> bytes:
@@ -52,6 +54,8 @@ def several(prefix: str, count: int) -> str:
 MANY_VALUES = Case("GET /v1/kv", "127 values of 8 kB", several("event", 127), enough=64 << 10)
 CATCHING_UP = Case("GET /v1/watch", "catching up", "/v1/watch?prefix=event/&from=EVENTS&TIMEOUT",
                    enough=96 << 10)
+SMALL_KEYS = Case("POST /v1/batch", "writing 128 small keys", "/v1/batch?TIMEOUT",
+                  puts(numbered("CLIENT", 128), b"1"), is_backlog=True)
 CASES = [
     CATCHING_UP,
     Case("GET /v1/watch", "large events", "/v1/watch?prefix=zeros/&from=EVENTS&TIMEOUT",
@@ -154,15 +158,32 @@ class Herds:
         reply = self.leader.ask("POST", "/v1/batch?timeout=1m", batch)
         expect(reply.status == 200, f"a batch gets {reply}")
 
-    def read_small(self, stop: threading.Event) -> collections.Counter[int]:
+    def read_small(self, level: str, stop: threading.Event) -> collections.Counter[int]:
         statuses: collections.Counter[int] = collections.Counter()
         while not statuses or not stop.wait(0.02):
-            statuses[self.leader.ask("GET", "/v1/kv/small").status] += 1
+            statuses[self.leader.ask("GET", f"/v1/kv/small?consistency={level}").status] += 1
         return statuses
 
     def wait_for_heartbeat(self) -> None:
         known = self.sends.stat().st_size
         self.cluster.wait(lambda: self.sends.stat().st_size > known, "the leader sends a heartbeat")
+
+    @contextlib.contextmanager
+    def backlog(self, entries: int) -> Iterator[None]:
+        """Pauses the follower until the leader has logged the entries. Silences count from then."""
+        follower = next(node for node in self.cluster.nodes if node is not self.leader).process
+        last = self.leader.status()["last_index"] + entries
+        follower.send_signal(signal.SIGSTOP)
+        try:
+            yield
+            self.cluster.wait(lambda: self.leader.status()["last_index"] >= last, "all is logged")
+            pid = self.leader.process.pid
+            ticks = sum(map(int, Path(f"/proc/{pid}/task/{pid}/stat").read_text().split()[13:15]))
+            self.sends.write_bytes(b"")
+            with self.sends.open("ab") as marks:
+                marks.write(array.array("q", [ticks * 10**9 // os.sysconf("SC_CLK_TCK")]))
+        finally:
+            follower.send_signal(signal.SIGCONT)
 
     def send(self, case: Case, count: int, timeout: str) -> Outcome:
         target = case.target.replace("TIMEOUT", f"timeout={timeout}")
@@ -170,17 +191,21 @@ class Herds:
                    "HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n"
                    f"Content-Length: {len(case.body)}\r\n\r\n").encode() + case.body
         process, stop = self.leader.process, threading.Event()
-        clients = [Client(self.leader.port, message, case.enough) for _ in range(count)]
+        clients = [Client(self.leader.port, message.replace(b"CLIENT", b"%06d" % number),
+                          case.enough) for number in range(count)]
         self.leader.ask("GET", "/livez")  # The node has accepted them all.
         Path(f"/proc/{process.pid}/clear_refs").write_text("5")  # Resets the peak of memory.
         self.sends.write_bytes(b"")
         self.wait_for_heartbeat()
-        process.send_signal(signal.SIGSTOP)  # So that the requests arrive together.
-        for client in clients:
-            client.send()
-        process.send_signal(signal.SIGCONT)
+        with self.backlog(count) if case.is_backlog else contextlib.nullcontext():
+            process.send_signal(signal.SIGSTOP)  # So that the requests arrive together.
+            for client in clients:
+                client.send()
+            process.send_signal(signal.SIGCONT)
+        # A linearizable read would wait for the whole backlog.
+        level = "stale" if case.is_backlog else "linearizable"
         with ThreadPoolExecutor(1) as beside:
-            small_reads = beside.submit(self.read_small, stop)
+            small_reads = beside.submit(self.read_small, level, stop)
             try:
                 attend(clients)
             finally:

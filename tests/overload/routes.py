@@ -5,11 +5,12 @@
 """
 import sys
 
-from herds import CASES, CATCHING_UP, MANY_VALUES, MIB, Case, Herds, herds_at
+from herds import CASES, CATCHING_UP, MANY_VALUES, MIB, SMALL_KEYS, Case, Herds, herds_at
 from rig.checks import expect
 from rig.node import Node
 
 SILENCE_MAX = 0.25  # Half of the default election timeout.
+BACKLOG_SILENCE_MAX = 0.1  # A heartbeat waits for a few runs of 10 ms.
 ALLOWANCE = {"memory": 300e6, "rocksdb": 400e6}  # The manual's sizing.
 
 
@@ -27,7 +28,8 @@ def check(herds: Herds, case: Case, clients: int, store: str) -> None:
     allowed = {200, 503} if case.is_limited else {200}
     expect(200 in outcome.statuses and set(outcome.statuses) <= allowed, "requests fail")
     expect(set(outcome.small_reads) == {200}, "small reads fail")
-    expect(outcome.silence <= SILENCE_MAX, "the leader is silent for too long")
+    silence_max = BACKLOG_SILENCE_MAX if case.is_backlog else SILENCE_MAX
+    expect(outcome.silence <= silence_max, "the leader is silent for too long")
     data = herds.leader.metric("kv_stored_bytes") if store == "memory" else 0
     expect(outcome.peak_mib * MIB <= data + ALLOWANCE[store], "the leader takes too much memory")
 
@@ -41,6 +43,8 @@ def main() -> None:
             check(herds, case, 1000, store)
         for case in CASES:
             check(herds, case, 30, store)
+        if store == "memory":  # It applies entries on the thread that runs Raft.
+            check(herds, SMALL_KEYS, 2000, store)
 
 
 if __name__ == "__main__":
