@@ -5,12 +5,12 @@
 #include <algorithm>
 #include <array>
 #include <chrono>
-#include <csignal>
 #include <filesystem>
 
 #include <libraft/file_snapshot.hpp>
 #include "answer.hpp"
 #include "commands.hpp"
+#include "delayed_signals.hpp"
 
 namespace raft::ctl {
 namespace {
@@ -24,33 +24,6 @@ using control::Verb;
 /// work.
 constexpr Duration query_patience = std::chrono::seconds(30);
 constexpr Duration progress_interval = std::chrono::milliseconds(200);
-
-/// Delays the signals that would end the process, so that it can first remove a partial file.
-class DelayedSignals {
- public:
-  DelayedSignals() {
-    sigemptyset(&delayed_);
-    for (const int signal : signals) {
-      struct sigaction action {};
-      ::sigaction(signal, nullptr, &action);
-      if (action.sa_handler != SIG_IGN) sigaddset(&delayed_, signal);
-    }
-    ::sigprocmask(SIG_BLOCK, &delayed_, nullptr);
-  }
-  ~DelayedSignals() { ::sigprocmask(SIG_UNBLOCK, &delayed_, nullptr); }
-  DelayedSignals(const DelayedSignals&) = delete;
-  DelayedSignals& operator=(const DelayedSignals&) = delete;
-
-  static bool is_pending() {
-    sigset_t pending;
-    ::sigpending(&pending);
-    return std::ranges::any_of(signals, [&](int one) { return sigismember(&pending, one) == 1; });
-  }
-
- private:
-  static constexpr std::array signals{SIGINT, SIGTERM, SIGHUP};
-  sigset_t delayed_{};
-};
 
 /// The bytes of a backup. They end without an error only if the node has sent all of them.
 class Download final : public SnapshotReader {

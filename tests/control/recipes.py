@@ -102,6 +102,7 @@ def a_backup_is_restored_and_a_lost_majority_recovered(folder):
         exits(1, "holds a replica", "restore", node.directory, backup)
         node.lose_disk()
         exits(0, "libraft 0.10.0 or later", "restore", node.directory, backup)
+        exits(0, "prepared for a restore", "inspect", node.directory)
     for node in nodes:
         node.run()
     for node in nodes:
@@ -113,7 +114,7 @@ def a_backup_is_restored_and_a_lost_majority_recovered(folder):
     three.answers("count", "2")
     last_index = int(three.ask("index"))
     one.lose_disk()
-    two.lose_disk()
+    two.stop(kill=True)
     recovery = advice_in(three.shows("the majority is lost", 1), "recover")
     exits(1, "is in use", *recovery, "--yes")
     three.stop(kill=True)
@@ -124,6 +125,12 @@ def a_backup_is_restored_and_a_lost_majority_recovered(folder):
     steps = exits(0, "fencing tokens", *recovery, "--yes")
     three.run()
     three.has_voters(1)
+
+    # A member of the old cluster comes back. A second recovery would make a second cluster.
+    two.run()
+    status = two.shows("another cluster(.|\n)*raftctl join", 1)
+    expect("raftctl recover" not in status, status)
+    two.lose_disk()
 
     # The step for fencing tokens, with a restore on only one node.
     must(*advice_in(steps, "backup", FILE=backup))
@@ -185,7 +192,8 @@ def two_groups_with_tls_and_a_durable_machine(folder):
     one.lose_disk()
     two.lose_disk()
     three.stop(kill=True)
-    steps = must("recover", three.directory, "--id=3", "--yes", "--durable")
+    steps = exits(0, "skip_indexes", "recover", three.directory, "--id=3", "--yes", "--durable")
+    expect("raftctl restore" not in steps, "the advice would lose group 7")
     three.run()
     for node in (one, two):
         for line in re.findall(r"^  raftctl join .*", steps, re.M):
@@ -309,6 +317,14 @@ def bad_input_changes_nothing(folder):
         exits(1, "run raftctl as that user", "join", empty, *join)
         exits(1, "run raftctl as that user", "restore", empty, backup)
     expect(contents(folder) == before, "a refused command has changed a file")
+
+    # The signal is pending from the start, so it interrupts the copy.
+    def with_pending_signal():
+        signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGTERM])
+        signal.raise_signal(signal.SIGTERM)
+    (folder / "new").mkdir()
+    exits(-signal.SIGTERM, "", "restore", folder / "new", backup, preexec_fn=with_pending_signal)
+    (folder / "new").rmdir()
 
     # A command for a running node must not take the lock, which a starting node needs.
     with open(node.directory / "LOCK") as lock:

@@ -72,6 +72,8 @@ TEST_CASE("each trouble comes with its next command", "[control][report]") {
        true},
       {[](Status& s) { s.waiting_for = "node 2"; }, other_status, true},
       {fails(Errc::id_taken), "raftctl remove DIRECTORY 1 --group=0", true},
+      {fails(Errc::corrupt), "raftctl remove DIRECTORY 1 --group=0", true},
+      {[](Status& s) { s = {.failure = Error{Errc::corrupt}}; }, own_status, true},
       {fails(Errc::machine_failed), own_status, true},
       {fails(Errc::conflict), "raftctl join DIRECTORY --id=1 --cluster=CLUSTER --through=b:1",
        true},

@@ -1,6 +1,9 @@
 // When a node takes the file `restore` in its data directory, and when it leaves that file alone.
+#include <sys/fsuid.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
+#include <boost/asio/io_context.hpp>
 #include <boost/asio/use_future.hpp>
 #include <filesystem>
 #include <fstream>
@@ -101,6 +104,25 @@ TEST_CASE_METHOD(Setting, "a damaged backup never gives an empty cluster", "[con
   fs::resize_file(restore, fs::file_size(restore) - 1);
   CHECK_THROWS_WITH(count_once(), Catch::Contains("damaged or cut short"));
   CHECK(fs::exists(restore));
+}
+
+// Root may have run raftctl for a program that another user runs.
+TEST_CASE_METHOD(Setting, "an unreadable backup never gives an empty cluster",
+                 "[control][restore]") {
+  fs::copy_file(backup, restore);
+  boost::asio::io_context context;
+  const auto node =
+      Node::open(context, {.id = {1}, .data_dir = options.data_dir, .listen = "127.0.0.1:0"})
+          .value();
+  fs::permissions(restore, fs::perms::none);
+  for (const std::string& folder : {scratch / ".", options.data_dir}) {
+    fs::permissions(folder, fs::perms::group_exec | fs::perms::others_exec, fs::perm_options::add);
+  }
+  ::setfsuid(65534);  // Root would read the file all the same.
+  const Result<Group*> started = node->start_group(options.group, std::make_unique<Counter>());
+  ::setfsuid(::geteuid());
+  REQUIRE_FALSE(started);
+  CHECK_THAT(started.error().detail, Catch::Contains(restore + ": Permission denied"));
 }
 
 }  // namespace control_tests::restores

@@ -24,7 +24,7 @@ constexpr std::array<Command, 14> commands{{
      "Shows the members, each trouble, and what to do about it."},
     {Verb::metrics, "metrics", "DIRECTORY [--group=GROUP]", "Prints the metrics for Prometheus."},
     {Verb::transfer, "transfer", "DIRECTORY [ID] [--group=GROUP]",
-     "Transfers the leadership to this voter, or to the fittest other one."},
+     "Makes this voter the leader. Without ID the leader, wherever it is, picks a successor."},
     {Verb::add, "add", "DIRECTORY ID ADDRESS [--group=GROUP]",
      "Adds a node whose program waits to be added. Other nodes use `join`."},
     {Verb::remove, "remove", "DIRECTORY ID [--group=GROUP]",

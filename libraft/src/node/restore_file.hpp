@@ -5,14 +5,13 @@
 
 #include <libraft/options.hpp>
 #include "node/data_directory.hpp"
-#include "util/log.hpp"
 
 namespace raft::node {
 
 /// Returns the path of that backup if the group is to begin with it, and otherwise nothing. That
 /// holds only for the first bootstrap of group 0 in this directory, and only if `options` name no
 /// other first state. So a file that is left behind never replaces a newer state.
-std::string find_restore_file(DataDirectory& directory, const GroupOptions& options,
-                              const util::Log& log);
+/// Error: the file cannot be read, so the group must not begin empty either.
+Result<std::string> find_restore_file(DataDirectory& directory, const GroupOptions& options);
 
 }  // namespace raft::node
