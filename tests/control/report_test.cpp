@@ -98,9 +98,7 @@ TEST_CASE("a peer's text brings no control byte into the report", "[control][rep
 
 TEST_CASE("a shell reads a quoted word as it was", "[control][report]") {
   for (const std::string text :
-       {"plain/1", "", "a b", "it's", "$(x) `y` *", "~", "[::1]:7", "a\\nb",
-        "\n\\'\x1b"
-        "f\xff"}) {
+       {"plain/1", "", "a b", "it's", "$(x) `y` *", "~", "[::1]:7", "a\\nb", "\n\\'\033f\xff"}) {
     const std::string word = shell_word(text);
     CHECK(word.find_first_of("\n\x1b\xff") == word.npos);
     ::setenv("WORD", word.c_str(), 1);
