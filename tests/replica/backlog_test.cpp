@@ -143,7 +143,7 @@ TEST_CASE("a restart replays its log in short runs", "[replica][backlog]") {
   std::size_t seen_by_read = 0;
   group.replica().read(
       ReadLevel::stale, replica::never, [&](Index) { seen_by_read = node.applied(); },
-      [](Result<void>) {});
+      [](const Result<void>&) {});
   node.settle();
   node.worker.run_all();  // It reads the log.
   node.settle();
@@ -198,7 +198,7 @@ TEST_CASE("between two runs, reads see the applied index, and nothing is applied
   Index read_at;
   group.replica().read(
       ReadLevel::stale, replica::never, [&](Index) { read_at = group.replica().index_of_read(); },
-      [](Result<void>) {});
+      [](const Result<void>&) {});
   node.host.tick();
   REQUIRE(node.applied() == one_job);
   CHECK(read_at == group.machine.applied.back());
