@@ -173,9 +173,26 @@ TEST_CASE("a run of large commands ends soon after its time is up", "[replica][b
   LoneHost node;
   LoneHost::Group& group = node.lead();
   group.propose(backlog, Bytes(4096, 'c'));
+  node.turn();
+  CHECK(std::exchange(node.longest_run, 0) == 56);  // Seven jobs of 32 KiB take 56 ms.
   node.settle();
   CHECK(node.applied() == backlog);
-  CHECK(node.longest_run == 16);  // Two jobs of 32 KiB take 16 ms.
+  CHECK(node.longest_run == 16);
+}
+
+// Clients that get their replies in portions send the next batch in portions, each with a sync.
+TEST_CASE("a full batch of the log is applied in one turn, also after a backlog",
+          "[replica][backlog]") {
+  LoneHost node;
+  LoneHost::Group& group = node.lead();
+  group.propose(backlog);
+  node.settle();
+  node.host.turn();
+  node.longest_run = 0;
+  group.machine.each = 500us;
+  group.propose(64, Bytes(4096, 'c'));
+  node.settle();
+  CHECK(node.longest_run == 64);
 }
 
 // Replies in small portions would lead to small batches, and so to more syncs.
