@@ -42,6 +42,7 @@ struct HttpShared {
   HttpTls tls{};  ///< The TLS context for new connections.
   bool is_draining = false;
   Clock::time_point now = Clock::now();  ///< Cached time, refreshed by a periodic timer.
+  Clock::time_point previous_now = now;  ///< What `now` was before its last refresh.
   std::string common_fields{};           ///< The header lines that every reply has.
   std::uint64_t next_request_id = 0;
   std::string spare_bytes{};  ///< A buffer kept for reuse by the next reply.

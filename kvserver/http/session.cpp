@@ -85,7 +85,7 @@ class Session final : public HttpSession,
     const auto age = shared_->now - since();
     switch (phase_) {
       case Phase::greeting:
-        if (age <= (shared_->is_draining ? limits_.sweep : limits_.head_deadline)) return;
+        if (age <= limits_.head_deadline && !is_drained()) return;
         ++counters_.connections_slow;
         return close();
       case Phase::reading:
@@ -257,8 +257,7 @@ class Session final : public HttpSession,
       if (age <= limits_.spare_deadline) return;
       fail(refusal());
     } else if (is_idle()) {
-      // A client that is just about to ask again still gets that reply, and then the end.
-      if (age <= (shared_->is_draining ? limits_.sweep : limits_.idle)) return;
+      if (age <= limits_.idle && !is_drained()) return;
       ++counters_.connections_idle;
       phase_ = Phase::ending;
     } else if (awaits_body_ ? body_pace_.is_slow(shared_->now, body_bytes() + dropped_bytes())
@@ -398,6 +397,10 @@ class Session final : public HttpSession,
     const bool is_open = phase_ == Phase::greeting || phase_ == Phase::reading;
     return is_open && !has_head() && socket_.input().empty() && socket_.unsent() == 0;
   }
+
+  // A server that stops waits a whole interval between two sweeps, so that a client that is about
+  // to ask again still gets that reply, and then the end.
+  bool is_drained() const { return shared_->is_draining && since() < shared_->previous_now; }
 
   // The time that the client took to read is not held against its next request.
   Clock::time_point since() const { return std::max(since_, socket_.drained_at()); }

@@ -245,6 +245,21 @@ TEST_CASE("a connection ends when its client wants it to", "[http][server]") {
   CHECK(kept.ask(request).status == 200);
 }
 
+// Catches: a busy client is cut off because a sweep falls between a reply and its next request.
+TEST_CASE("draining leaves a client time for its next request", "[http][server][O10]") {
+  using Clock = std::chrono::steady_clock;
+  const kv::HttpLimits limits;
+  ServerFixture f(limits);
+  const auto between_sweeps = Clock::now() + limits.sweep / 2;
+  RawClient client = f.client();
+  REQUIRE(f.run_until([&] { return Clock::now() >= between_sweeps; }));
+  const auto asked = Clock::now();
+  REQUIRE(client.ask(get("/livez")).status == 200);
+  f.server->drain();
+  CHECK(client.is_closed_by_server());
+  CHECK(Clock::now() - asked >= limits.sweep);
+}
+
 TEST_CASE("draining finishes what is under way and ends the rest", "[http][server][O10]") {
   ServerFixture f(impatient());
   f.backend.holding = true;
