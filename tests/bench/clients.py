@@ -6,7 +6,8 @@
 NODE_PATH must lead to ioredis. The systems take turns, and each figure is the median of the
 client's own microseconds for one call. Values have 128 bytes. The row `large` reads one such value,
 and then several of 100 kB at once. --other adds the clients of another folder, such as that of an
-earlier release.
+earlier release. Redis syncs every write, since a client that has waited for a sync needs more
+processor time afterwards.
 """
 import argparse
 import os
@@ -41,7 +42,8 @@ def main() -> None:
     with LoadedCluster.running(args.kvserver) as cluster:
         port, leader = take_ports(1)[0], cluster.leader().http
         Process(cluster.folder, "redis").launch(
-            ["redis-server", "--bind", HOST, "--port", str(port), "--save", ""])
+            ["redis-server", "--bind", HOST, "--port", str(port), "--save", "",
+             "--appendonly", "yes", "--appendfsync", "always"])
         cluster.wait(lambda: socket.create_connection((HOST, port)).close() is None, "Redis runs")
         systems = {"kvserver": (str(HERE.parents[1] / "kvserver/clients"), leader),
                    "Redis": ("redis", f"{HOST}:{port}")}

@@ -18,6 +18,7 @@ from rig.checks import wait_for
 from rig.network import Network
 from rig.ports import take_ports
 from rig.process import Process, scratch
+from rig.tls import tls_flags
 
 
 @dataclass
@@ -28,6 +29,7 @@ class Running:
     port: int = 0
     nodes: list[Process] = field(default_factory=list)
     ports: list[int] = field(default_factory=list)
+    client_flags: list[str] = field(default_factory=list)  # For Valkey's own client programs.
 
     @property
     def url(self) -> str:
@@ -100,18 +102,26 @@ def etcd(flags: Sequence[str] = ("--enable-v2",),
 
 
 @contextlib.contextmanager
-def valkey(programs: Path) -> Iterator[Running]:
-    """A primary and two replicas, which all sync every write."""
+def valkey(programs: Path, password: str | None = None) -> Iterator[Running]:
+    """A primary and two replicas, which all sync every write. With a password they also use TLS."""
     with scratch(".") as folder:
         ports = take_ports(3)
-        running = Running(folder, ports[0])
+        running = Running(folder, ports[0], client_flags=["-p", str(ports[0])])
+        listen = ["--port"]
+        if password:
+            certificate, key, authority = (flag.partition("=")[2] for flag in tls_flags(folder))
+            running.client_flags += ["--tls", "--cacert", authority, "-a", password]
+            listen = ["--tls-cert-file", certificate, "--tls-key-file", key,
+                      "--tls-ca-cert-file", authority, "--tls-auth-clients", "no",
+                      "--tls-replication", "yes", "--requirepass", password,
+                      "--primaryauth", password, "--port", "0", "--tls-port"]
         for port in ports:
             (running.folder / str(port)).mkdir()
             role = [] if port == running.port else ["--replicaof", "127.0.0.1", str(running.port)]
-            running.spawn(programs / "valkey-server", "--bind", "127.0.0.1", "--port", str(port),
+            running.spawn(programs / "valkey-server", "--bind", "127.0.0.1", *listen, str(port),
                           "--dir", str(port), "--save", "", "--appendonly", "yes",
                           "--appendfsync", "always", "--repl-diskless-sync-delay", "0", *role)
-        info = (programs / "valkey-cli", "-p", str(running.port), "info", "replication")
+        info = (programs / "valkey-cli", *running.client_flags, "info", "replication")
         running.wait_until("Valkey has replicas", lambda: subprocess.run(
             info, capture_output=True, text=True).stdout.count("state=online") == 2)
         time.sleep(1.5)  # A replica gets writes only after its first periodic acknowledgement.
