@@ -174,7 +174,7 @@ TEST_CASE("a run of large commands ends soon after its time is up", "[replica][b
   LoneHost::Group& group = node.lead();
   group.propose(backlog, Bytes(4096, 'c'));
   node.turn();
-  CHECK(std::exchange(node.longest_run, 0) == 56);  // Seven jobs of 32 KiB take 56 ms.
+  CHECK(std::exchange(node.longest_run, 0) == 32);  // Four jobs of 32 KiB take 32 ms.
   node.settle();
   CHECK(node.applied() == backlog);
   CHECK(node.longest_run == 16);
@@ -189,7 +189,7 @@ TEST_CASE("a full batch of the log is applied in one turn, also after a backlog"
   node.settle();
   node.host.turn();
   node.longest_run = 0;
-  group.machine.each = 500us;
+  group.machine.each = 300us;
   group.propose(64, Bytes(4096, 'c'));
   node.settle();
   CHECK(node.longest_run == 64);

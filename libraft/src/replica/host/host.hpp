@@ -99,8 +99,8 @@ class HostedGroup final {
 class Host : public TransportHandler, public Driver {
  public:
   /// When the non-blocking state machines of all groups together have applied entries for this
-  /// long, their remaining entries wait for the next turn. A full batch of the log should fit.
-  static constexpr Duration apply_time_max = std::chrono::milliseconds(50);
+  /// long, their remaining entries wait for the next turn. One batch of the log usually fits.
+  static constexpr Duration apply_time_max = std::chrono::milliseconds(25);
   /// The limit after a turn that has run out of time. It is short, since a request needs several
   /// turns.
   static constexpr Duration backlog_apply_time_max = std::chrono::milliseconds(10);
