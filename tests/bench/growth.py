@@ -17,18 +17,17 @@ from loaded import LoadedCluster
 SECONDS = 4
 
 
-def write_rate(build, nodes=3, **load):
+def write_rate(server, nodes=3, **load):
     load = {"connections": 64, "seconds": SECONDS, **load}
-    server = f"{build}/kvserver/kvserver"
     with LoadedCluster.running(server, size=nodes) as cluster:
         cluster.load(server, **{**load, "seconds": 1})  # Connections and memory are there then.
         return cluster.load(server, **load)["rate"]
 
 
-def memory(build, keys, store):
+def memory(server, keys, store):
     """MiB of a node that holds so many keys of 11 bytes with values of 100."""
     flags = [f"--store={store}", "--max-data=0"]
-    with LoadedCluster.running(f"{build}/kvserver/kvserver", flags, size=1) as cluster:
+    with LoadedCluster.running(server, flags, size=1) as cluster:
         cluster.fill(keys, 100)
         return cluster.memory_mib()
 
@@ -43,16 +42,16 @@ def command_rate(build, groups):
 # name: title, what the axes say, where to measure, and the lines with their functions.
 CURVES = {
     "nodes": ("Nodes", "voters", "writes a second", [1, 2, 3, 5, 7],
-              {"": lambda build, x: write_rate(build, nodes=x)}),
+              {"": lambda given, x: write_rate(given.kvserver, nodes=x)}),
     "connections": ("Connections", "clients", "writes a second", [1, 4, 16, 64, 256, 1024, 4096],
-                    {"": lambda build, x: write_rate(build, connections=x)}),
+                    {"": lambda given, x: write_rate(given.kvserver, connections=x)}),
     "values": ("Size of values", "bytes", "writes a second", [16, 128, 1024, 8192, 65536, 1 << 20],
-               {"": lambda build, x: write_rate(build, value_bytes=x, keys=200)}),
+               {"": lambda given, x: write_rate(given.kvserver, value_bytes=x, keys=200)}),
     "keys": ("Keys", "keys", "MiB a node", [1000, 10_000, 100_000, 1_000_000, 10_000_000],
-             {"memory": lambda build, x: memory(build, x, "memory"),
-              "rocksdb": lambda build, x: memory(build, x, "rocksdb")}),
+             {"memory": lambda given, x: memory(given.kvserver, x, "memory"),
+              "rocksdb": lambda given, x: memory(given.kvserver, x, "rocksdb")}),
     "groups": ("Raft groups in a process", "groups", "commands a second", [1, 10, 100, 1000],
-               {"": command_rate}),
+               {"": lambda given, x: command_rate(given.build, x)}),
 }
 
 WIDTH, HEIGHT, MARGIN = 380, 250, 52
@@ -119,7 +118,9 @@ def main():
     parser.add_argument("build", help="the build tree")
     parser.add_argument("picture", help="where the curves go")
     parser.add_argument("--only", default=",".join(CURVES), help="some of: " + ", ".join(CURVES))
+    parser.add_argument("--kvserver", help="another server than that of the build tree")
     arguments = parser.parse_args()
+    arguments.kvserver = arguments.kvserver or f"{arguments.build}/kvserver/kvserver"
 
     chosen = arguments.only.split(",")
     drawn = []
@@ -129,7 +130,7 @@ def main():
         for line, measure in functions.items():
             lines[line] = []
             for x in places:
-                lines[line].append((x, measure(arguments.build, x)))
+                lines[line].append((x, measure(arguments, x)))
                 print(f"{title} {line}: {x} {x_name}, {lines[line][-1][1]:.0f} {y_name}", flush=True)
         drawn += panel(at, title, x_name, y_name, lines)
     rows = (len(chosen) + 1) // 2
