@@ -80,7 +80,7 @@ def panel(at, title, x_name, y_name, lines):
     points = [point for line in lines.values() for point in line]
     x_low, x_high = (f(math.log(x) for x, _ in points) for f in (min, max))
     y_low = math.floor(min(math.log10(y) for _, y in points))
-    y_high = math.ceil(max(math.log10(y) for _, y in points) + 0.01)
+    y_high = math.ceil(max(math.log10(y) for _, y in points) + 0.25)  # With room for a label.
     left = at % 2 * WIDTH + MARGIN
     top = at // 2 * HEIGHT + 44
     wide, high = WIDTH - MARGIN - 24, HEIGHT - 44 - 46
