@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <boost/asio/post.hpp>
+#include <string_view>
 #include <utility>
 
 #include "kvserver/http/client_socket.hpp"
@@ -172,7 +173,7 @@ class Session final : public HttpSession,
 
   // Submits the requests that have arrived completely, or asks for more input.
   void read_run() {
-    if (is_resting_ && !socket_.input().empty()) since_ = shared_->now;
+    if (is_resting_ && ends_rest(socket_.input())) since_ = shared_->now;
     const std::size_t held = socket_.input().size();
     while (read_request()) {
       if (!run_->empty()) next_->pipelined.set(1);
@@ -198,6 +199,11 @@ class Session final : public HttpSession,
       socket_.forget_arrivals();
       receive();
     }
+  }
+
+  // Blank lines keep a connection open, but must not hold up a server that stops.
+  bool ends_rest(std::string_view input) const {
+    return shared_->is_draining ? input.find_first_not_of("\r\n") != input.npos : !input.empty();
   }
 
   // Most requests come alone, and then it does not matter.

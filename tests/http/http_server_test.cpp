@@ -260,6 +260,22 @@ TEST_CASE("draining leaves a client time for its next request", "[http][server][
   CHECK(Clock::now() - asked >= limits.sweep);
 }
 
+TEST_CASE("draining does not wait for a client that sends blank lines", "[http][server][O10]") {
+  ServerFixture f(kv::HttpLimits{});
+  RawClient client = f.client();
+  REQUIRE(client.ask(get("/livez")).status == 200);
+  f.server->drain();
+  std::uint64_t received = 0;
+  CHECK(f.run_until([&] {
+    // One at a time, since many at once are a bad request.
+    if (f.counters.bytes_received > received) {
+      received = f.counters.bytes_received;
+      client.send("\r\n");
+    }
+    return f.counters.connections_idle == 1;
+  }));
+}
+
 TEST_CASE("draining finishes what is under way and ends the rest", "[http][server][O10]") {
   ServerFixture f(impatient());
   f.backend.holding = true;
