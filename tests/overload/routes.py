@@ -10,7 +10,7 @@ from rig.checks import expect
 from rig.node import Node
 
 SILENCE_MAX = 0.25  # Half of the default election timeout.
-BACKLOG_SILENCE_MAX = 0.1  # A heartbeat waits for one run of 25 ms and a few of 10 ms.
+BACKLOG_SILENCE_MAX = 0.1  # A heartbeat waits for a few runs of 10 ms.
 ALLOWANCE = {"memory": 300e6, "rocksdb": 400e6}  # The manual's sizing.
 
 

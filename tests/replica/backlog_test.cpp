@@ -56,6 +56,7 @@ struct LoneHost final : replica::IdentityKeeper {
                  {machine, storage, node.worker, storage.store, node.disk.engine(), files}) {}
 
     replica::Replica& replica() { return *hosted.replica(); }
+    std::uint64_t batches() { return replica().status().counters.batch_entries.count(); }
     void propose(std::size_t count, const Bytes& command = "c") {
       for (std::size_t number = 0; number < count; ++number) {
         replica().propose({{}, 0, command}, replica::never,
@@ -81,6 +82,7 @@ struct LoneHost final : replica::IdentityKeeper {
   Group& start(std::size_t commands) {
     GroupOptions options;
     options.group = GroupId{groups.size()};
+    options.limits = limits;
     PersistWork log;
     log.entries = history(1, commands + 1);
     const Membership alone{{{own->node, own->instance, "n1", Role::voter, false, {}}}, {}};
@@ -128,6 +130,7 @@ struct LoneHost final : replica::IdentityKeeper {
 
   std::shared_ptr<storage::Identity> own = std::make_shared<storage::Identity>(
       storage::Identity{NodeId{1}, {1, 1}, {7, 7}, BootNumber{1}, {}});
+  Limits limits;
   sim::Disk disk;
   HandWorker worker;
   HandProcess process;
@@ -173,29 +176,66 @@ TEST_CASE("a run of large commands ends soon after its time is up", "[replica][b
   LoneHost node;
   LoneHost::Group& group = node.lead();
   group.propose(backlog, Bytes(4096, 'c'));
-  node.turn();
-  CHECK(std::exchange(node.longest_run, 0) == 32);  // Four jobs of 32 KiB take 32 ms.
   node.settle();
   CHECK(node.applied() == backlog);
-  CHECK(node.longest_run == 16);
+  CHECK(node.longest_run == 16);  // Two jobs of 32 KiB take 16 ms.
 }
 
-// Clients that get their replies in portions send the next batch in portions, each with a sync.
-TEST_CASE("a full batch of the log is applied in one turn, also after a backlog",
+// Each portion of replies would cause a sync of its own.
+TEST_CASE("the proposals that follow a backlog's replies are written as one batch",
           "[replica][backlog]") {
+  const Bytes command(GENERATE(1U, 4096U), 'c');
   LoneHost node;
   LoneHost::Group& group = node.lead();
-  group.propose(backlog);
+  for (std::size_t client = 0; client < backlog; ++client) {
+    group.replica().propose({{}, 0, command}, replica::never,
+                            [&](const Result<Applied>&) { group.propose(1, command); });
+  }
+  const std::uint64_t before = group.batches();
   node.settle();
-  node.host.turn();
-  node.longest_run = 0;
-  group.machine.each = 300us;
-  group.propose(64, Bytes(4096, 'c'));
-  node.settle();
-  CHECK(node.longest_run == 64);
+  CHECK(group.replies.size() == backlog);
+  CHECK(group.batches() - before == 2);
 }
 
-// Replies in small portions would lead to small batches, and so to more syncs.
+TEST_CASE("a new entry does not wait for the end of a long backlog", "[replica][backlog]") {
+  LoneHost node;
+  std::size_t wait_max = 0;
+  SECTION("it waits for the entries that were handed out") {
+    node.limits.apply_bytes_max = backlog / 4 * 4096;
+    wait_max = backlog / 4 + one_job;
+  }
+  SECTION("gathering is off") {
+    node.limits.gathered_bytes_max = 0;
+    wait_max = one_job;
+  }
+  LoneHost::Group& group = node.lead();
+  group.propose(backlog, Bytes(4096, 'c'));
+  node.turn();
+  group.propose(1);
+  const std::uint64_t before = group.batches();
+  while (group.batches() == before) REQUIRE(node.turn());
+  CHECK(node.applied() <= wait_max);
+}
+
+TEST_CASE("a backlog does not delay a change of leader", "[replica][backlog]") {
+  HandGroup group(3);
+  const NodeId leader = group.leader();
+  const NodeId follower = group.follower();
+  for (const NodeId id : group.ids()) group.node(id).driver.is_out_of_time = true;
+  for (int count = 0; count < 2; ++count) {
+    group.replica(leader).propose({{}, 0, "c"}, replica::never, [](const Result<Applied>&) {});
+    group.settle();
+  }
+  const Index last = group.replica(leader).core().log().last_index();
+  REQUIRE(group.replica(leader).core().commit() == last.prev());
+  group.replica(leader).transfer_leadership(follower, HandGroup::tell(HandGroup::nobody()));
+  group.run_for(100ms);
+  const core::Core& successor = group.replica(follower).core();
+  REQUIRE(successor.is_leader());
+  CHECK(successor.commit() == successor.leader_state()->term_start);
+}
+
+// A turn for each job would only cost time.
 TEST_CASE("quick commands are applied in one turn, however many they are", "[replica][backlog]") {
   LoneHost node;
   LoneHost::Group& group = node.lead();

@@ -289,7 +289,7 @@ bool Host::flushes_early() {
 // Groups to which nothing has happened cost nothing: there may be thousands.
 void Host::turn() {
   turning_.merge(std::exchange(woken_, {}));
-  apply_time_left_ = has_time_to_apply() ? apply_time_max : backlog_apply_time_max;
+  apply_time_ = {};
   const auto first = turning_.lower_bound(std::exchange(first_to_pump_, {}));
   for (auto at = first; at != turning_.end(); ++at) pump(*at);
   for (auto at = turning_.begin(); at != first; ++at) pump(*at);

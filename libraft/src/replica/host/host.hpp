@@ -99,11 +99,8 @@ class HostedGroup final {
 class Host : public TransportHandler, public Driver {
  public:
   /// When the non-blocking state machines of all groups together have applied entries for this
-  /// long, their remaining entries wait for the next turn. One batch of the log usually fits.
-  static constexpr Duration apply_time_max = std::chrono::milliseconds(25);
-  /// The limit after a turn that has run out of time. It is short, since a request needs several
-  /// turns.
-  static constexpr Duration backlog_apply_time_max = std::chrono::milliseconds(10);
+  /// long, their remaining entries wait for the next turn.
+  static constexpr Duration apply_time_max = std::chrono::milliseconds(10);
 
   Host(HostDriver& driver, IdentityKeeper& identity, util::Log log);
   ~Host() override;
@@ -146,8 +143,8 @@ class Host : public TransportHandler, public Driver {
   Instant now() override { return driver_.now(); }
   void wake(GroupId group) override;
   Budgets& budgets() override { return budgets_; }
-  bool has_time_to_apply() const override { return apply_time_left_ > Duration{0}; }
-  void applied_for(Duration took) override { apply_time_left_ -= took; }
+  bool has_time_to_apply() const override { return apply_time_ < apply_time_max; }
+  void applied_for(Duration took) override { apply_time_ += took; }
   bool flushes_early() override;
   bool shares_heartbeats() const override { return groups_.size() > 1; }
   std::optional<LastHeartbeat> last_heartbeat(NodeId peer) override {
@@ -199,8 +196,8 @@ class Host : public TransportHandler, public Driver {
   std::set<GroupId> turning_;  ///< Have had a part in this one, and may have completions to run.
   std::set<GroupId> failed_;
   std::set<GroupId> stopped_;  ///< Have run in this process before.
+  Duration apply_time_{0};     ///< Spent on this thread since the last turn began.
   GroupId first_to_pump_;      ///< The next turn begins with this group, or the next higher one.
-  Duration apply_time_left_ = apply_time_max;  ///< Until the next turn begins.
   FounderChoice founder_choice_;
   Budgets budgets_;
   Gatekeeper gatekeeper_;

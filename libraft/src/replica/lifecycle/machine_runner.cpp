@@ -65,7 +65,7 @@ void MachineRunner::go_on() {
 const Job* MachineRunner::begin_job() {
   Circumstances circumstances = listener_.circumstances();
   circumstances.may_block = may_block_;
-  if (!may_block_ && !ports_.driver.has_time_to_apply()) circumstances.may_apply = false;
+  if (is_out_of_time()) circumstances.may_apply = false;
   return state_.begin_job(circumstances);
 }
 

@@ -58,6 +58,8 @@ class MachineRunner {
   /// Starts the next state machine job, if one is ready and none is running. A non-blocking state
   /// machine runs job after job, but applies entries only while Driver::has_time_to_apply().
   void go_on();
+  /// Whether entries wait for the next turn, because this turn's time for applying is used up.
+  bool has_yielded() const { return is_out_of_time() && state_.has_entries() && !state_.job(); }
   /// Polls a durable state machine for its durable index and for any corruption that it has found.
   void look();
   /// Whether the state machine reports that its data is damaged. Call look() to handle the damage.
@@ -80,6 +82,7 @@ class MachineRunner {
  private:
   std::optional<Job> change(Event event);
   std::optional<Error> read_durable_index();
+  bool is_out_of_time() const { return !may_block_ && !ports_.driver.has_time_to_apply(); }
   const Job* begin_job();
   void start(const Job& job);
   Result<void> carry_out(const Job& job);
