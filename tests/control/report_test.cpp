@@ -3,6 +3,7 @@
 #include <catch2/catch.hpp>
 #include <cstdio>
 #include <functional>
+#include <stdexcept>
 #include <string>
 
 #include "control/advice.hpp"
@@ -104,6 +105,7 @@ TEST_CASE("a shell reads a quoted word as it was", "[control][report]") {
     ::setenv("WORD", word.c_str(), 1);
     // NOLINTNEXTLINE(bugprone-command-processor): the shell is the judge here.
     FILE* const shell = ::popen(R"(bash -c "printf '<%s>' $WORD")", "r");
+    if (shell == nullptr) throw std::runtime_error("cannot start a shell");
     std::string printed(100, '\0');
     printed.resize(std::fread(printed.data(), 1, printed.size(), shell));
     ::pclose(shell);
