@@ -154,6 +154,32 @@ TEST_CASE("a durable machine whose log fills the disk is flushed", "[replica][sp
   CHECK(group.replica(NodeId{1}).status().first_index.value == before.last_index.value + 1);
 }
 
+TEST_CASE("a flush that a full store has dropped is requested again", "[replica][space]") {
+  NoWitness witness;
+  RegisterStore store;
+  store.on_call = [&](std::string_view call) {
+    if (call == "request_durable" && !store.is_full()) store.flush();
+  };
+  GroupOptions options;
+  options.retention.snapshot_log_entries = 5;
+  HandGroup group(1, options, [&](NodeId) {
+    return std::make_unique<DurableRegister>(witness, MachineTraits{false, 0}, store);
+  });
+  replica::Replica& only = group.replica(group.leader());
+  const auto write = [&] {
+    only.propose({{}, 0, "c"}, replica::never, [](const Result<Applied>&) {});
+    group.settle();
+  };
+  for (int count = 0; count < 10; ++count) write();
+  store.set_full(true);
+  write();
+  group.run_for(seconds(1));
+  REQUIRE(store.durable_index() == Index{});
+  store.set_full(false);
+  group.run_for(seconds(2));
+  CHECK(store.durable_index() == only.status().applied);
+}
+
 // A follower with a short disk can catch up by entries, but not by a snapshot.
 TEST_CASE("a log stays if the disk would be short without it too", "[replica][space]") {
   Filled nodes;

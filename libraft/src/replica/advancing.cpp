@@ -24,6 +24,8 @@ void Replica::machine_changed(bool was_healing) {
   if (const lifecycle::Shortage* const lack = state.shortage()) {
     RAFT_LOG(context_.ports.log, error,
              "the state machine waits for disk space: " + lack->error.detail);
+  } else {
+    snapshots_.compaction().forget_flush_request();
   }
   core_.disk_is_full(context_.shortage().has_value(), sleep_.now());
   if (context_.is_healing() && !was_healing) {

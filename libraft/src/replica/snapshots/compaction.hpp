@@ -28,6 +28,8 @@ class Compaction {
   /// the entries that the last snapshot or flush covers.
   void maintain(const Needs& needs, Instant now);
   void request_durable(Index upto);
+  /// Lets maintain() repeat the last request for a flush, which a full store may have dropped.
+  void forget_flush_request() { durable_requested_ = {}; }
   /// Called when reading log entries for a peer has failed. If they are corrupt, they will be
   /// compacted, and the peer gets a snapshot instead.
   void no_entries_to_send(NodeId peer, const Error& error, Instant now);
