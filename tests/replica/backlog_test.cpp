@@ -235,6 +235,19 @@ TEST_CASE("a backlog does not delay a change of leader", "[replica][backlog]") {
   CHECK(successor.commit() == successor.leader_state()->term_start);
 }
 
+TEST_CASE("a leader does not take its backlog for a hang", "[replica][backlog]") {
+  HandGroup group(3);
+  group.connect();
+  const NodeId leader = group.leader();
+  group.node(leader).driver.is_out_of_time = true;
+  group.replica(leader).propose({{}, 0, "c"}, replica::never, [](const Result<Applied>&) {});
+  group.run_for(3 * Timing{}.election_timeout);
+  CHECK(group.leader() == leader);
+  // It still gives way if it stays much slower than the others.
+  group.run_for(3 * Timing{}.election_timeout);
+  CHECK(group.leader() != leader);
+}
+
 // A turn for each job would only cost time.
 TEST_CASE("quick commands are applied in one turn, however many they are", "[replica][backlog]") {
   LoneHost node;

@@ -75,6 +75,7 @@ struct Leader {
 
   std::map<NodeId, Progress> peers;  ///< All other members, and removed ones not yet told.
   GroupCommit group_commit;
+  bool has_backlog = false;  ///< As of the last turn_ended().
   ReadQueue reads;
   Lease lease;
   std::optional<Transfer> transfer;

@@ -240,6 +240,7 @@ void Core::append_as_leader(EntryBody&& body) {
 bool Core::turn_ended(bool has_backlog) {
   Leader* const leader = leading();
   if (leader == nullptr) return false;
+  leader->has_backlog = has_backlog;
   // A transfer needs the last entries at once, and no proposal could join them.
   const Index backlog_end = has_backlog && !leader->transfer ? handed_out() : applied_index();
   const bool is_over = leader->group_commit.await_machine(applied_index(), backlog_end);

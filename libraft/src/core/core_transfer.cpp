@@ -80,7 +80,8 @@ Outlook Core::outlook() const {
           applying_since(),
           leader.unwilling,
           avoided_,
-          options_.hand_over_when_slow};
+          options_.hand_over_when_slow,
+          leader.has_backlog && applied_index() >= leader.term_start};
 }
 
 void Core::hand_over_if_troubled() {

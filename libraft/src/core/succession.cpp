@@ -174,11 +174,12 @@ Succession::Advice Succession::advise(const Outlook& outlook) {
   if (now - doubled_at_ > handovers_forgotten_after * outlook.election_timeout) doublings_ = 0;
   const std::optional<Trouble> slowness = lasting_slowness(outlook);
   const Duration stuck_for = outlook.election_timeout * (1 << doublings_);
+  const bool is_late = now - outlook.applying_since.value_or(now) >= stuck_for;
   const std::pair<bool, Trouble> troubles[] = {
       {!outlook.own.can_lead(), Trouble::no_machine},
       {now - outlook.full_since.value_or(now) >= full_before_handover, Trouble::full_disk},
       {is_disk_stuck_alone(outlook), Trouble::stuck_disk},
-      {now - outlook.applying_since.value_or(now) >= stuck_for, Trouble::stuck_machine},
+      {is_late && !outlook.is_under_load, Trouble::stuck_machine},
       {slowness.has_value(), slowness.value_or(Trouble::slow_disk)}};
   for (const auto& found : troubles) {
     const Trouble trouble = found.second;

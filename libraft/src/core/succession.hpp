@@ -31,6 +31,9 @@ struct Outlook {
   NodeId unwilling;  ///< The target of the last leadership transfer, if that transfer failed.
   std::span<const NodeId> avoided;
   bool hand_over_when_slow = true;
+  /// The state machine is working through entries of this term. It does not hang, however long they
+  /// wait, and the next leader would get the same load.
+  bool is_under_load = false;
 };
 
 /// Returns the best voter to take over leadership, or 0 if none is responsive and able to lead.
