@@ -104,6 +104,23 @@ TEST_CASE("a dead voter is removed whatever the trouble of another one", "[membe
   CHECK(cluster.change(n1, removing({n2})));
 }
 
+TEST_CASE("a new leader awaits the first answer of a voter that the group may need",
+          "[membership]") {
+  Cluster cluster;
+  cluster.hold_disk(n3);
+  cluster.elect(n1);
+  cluster.run_for(100ms);
+  SECTION("the others are well") { CHECK(cluster.change(n1, removing({n3}))); }
+  SECTION("another one is in trouble") {
+    GENERATE(true, false) ? cluster.set_full(n2, true) : cluster.lose_machine(n2);
+    cluster.run_for(100ms);
+    CHECK(refusal(cluster.change(n1, removing({n3}))) == Errc::busy);
+    CHECK(refusal(cluster.change(n1, demoting({n3}))) == Errc::busy);
+    cluster.run_for(500ms);
+    CHECK(cluster.change(n1, removing({n3})));
+  }
+}
+
 // The group takes writes meanwhile, because the leader counts a silent voter as having space.
 TEST_CASE("a restarting voter does not switch off the check for space", "[membership]") {
   Setup setup;

@@ -356,6 +356,7 @@ class Core {
   std::optional<Error> why_writes_would_stop(const Membership& next, Space space) const;
   std::optional<Error> why_space_would_end(const Membership& next) const;
   std::optional<Error> why_no_sound_state(const Membership& next) const;
+  std::optional<Error> why_too_early(const Membership& next) const;
 
   // core_snapshot.cpp
   void request_snapshot(NodeId id, Progress& peer);

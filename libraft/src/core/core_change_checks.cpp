@@ -46,6 +46,10 @@ Error no_writing_majority(const Membership& next, TroubleOf trouble_of) {
           "no majority of the new voters could write: " + list_troubles(next.voters(), trouble_of)};
 }
 
+Error not_heard_from(NodeId id) {
+  return {Errc::busy, "the new leader has not heard from node " + to_string(id) + " yet"};
+}
+
 }  // namespace
 
 std::optional<Error> Core::objection_to_change(const Membership& next) const {
@@ -55,7 +59,8 @@ std::optional<Error> Core::objection_to_change(const Membership& next) const {
   // any change, but the group must remain able to commit deletes and membership changes.
   if (!objection) objection = why_writes_would_stop(next, Space::not_needed);
   if (!objection) objection = why_space_would_end(next);
-  return objection ? objection : why_no_sound_state(next);
+  if (!objection) objection = why_no_sound_state(next);
+  return objection ? objection : why_too_early(next);
 }
 
 /// Returns why the node is unavailable to the leader, or null if it is available.
@@ -114,10 +119,7 @@ std::optional<Error> Core::why_no_majority(const Membership& next) const {
   if (!behind.empty()) {
     return Error{Errc::conflict, "still catching up: node " + behind + "; try again in a moment"};
   }
-  if (unheard) {
-    return Error{Errc::busy,
-                 "the new leader has not heard from node " + to_string(unheard) + " yet"};
-  }
+  if (unheard) return not_heard_from(unheard);
   return Error{Errc::invalid_argument, "no majority of the new voters is up" +
                                            (down.empty() ? "; add them as learners first" : down)};
 }
@@ -184,6 +186,26 @@ std::optional<Error> Core::why_no_sound_state(const Membership& next) const {
   const Membership& present = *membership().membership;
   const std::optional<Error> objection = why_none("member", ids_of(present), ids_of(leave(next)));
   return objection ? objection : why_none("voter", present.voters(), next.voters());
+}
+
+/// The other checks take a member that has not answered yet for dead, and so would let the group
+/// lose a healthy member that it needs. A new leader therefore waits for that answer, unless a
+/// majority of the new voters has no trouble at all.
+std::optional<Error> Core::why_too_early(const Membership& next) const {
+  const Leader& leader = *leader_state();
+  const Duration timeout = options_.timing.election_timeout;
+  const auto is_well = [&](NodeId id) {
+    return why_absent(id) == nullptr && why_stateless(id) == nullptr &&
+           why_cannot_write(id, Space::needed) == nullptr;
+  };
+  if (now_ - leader.clock_at_start >= timeout || has_quorum(next, is_well)) return std::nullopt;
+  const Membership remaining = leave(next);
+  for (const auto& [id, peer] : leader.peers) {
+    const bool matters = membership().membership->find(id) != nullptr &&
+                         (next.is_joint() || remaining.find(id) == nullptr);
+    if (matters && peer.match == Index{} && !peer.is_lost) return not_heard_from(id);
+  }
+  return std::nullopt;
 }
 
 }  // namespace raft::core
