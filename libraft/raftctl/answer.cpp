@@ -5,8 +5,8 @@
 #include <utility>
 
 #include <libraft/settings.hpp>
-#include "control/advice.hpp"
 #include "control/request.hpp"
+#include "util/printable.hpp"
 
 namespace raft::ctl {
 namespace {
@@ -24,7 +24,7 @@ Result<Answer> Answer::ask(const std::string& directory, const std::vector<std::
     return Error{Errc::stopped, "no node runs in " + directory +
                                     ", or its program does not set control_socket; for a stopped "
                                     "node, read its log, and run: raftctl inspect " +
-                                    control::shell_word(directory)};
+                                    util::shell_word(directory)};
   }
   const std::optional<std::string> greeting = channel->read_until("\n", greeting_patience);
   if (!greeting) {

@@ -166,6 +166,9 @@ struct Status {
   bool is_asleep = false;
   /// Of the entry at `last_index`. Of two logs, that with the higher one is the more up to date.
   Term last_term{};
+  /// Why this node could not write its last snapshot. Absent again once one succeeds. A durable
+  /// machine writes snapshots only for peers, so there it is also absent while no peer needs one.
+  std::optional<Error> snapshot_failure{};
 
   /// The health of a member, from `member_versions`. Absent: this node does not know it.
   std::optional<MemberHealth> health_of(NodeId member) const {
@@ -197,12 +200,18 @@ struct TransportStatus {
     /// The peer has connected, but this node cannot dial it, and so cannot fetch its snapshots.
     bool dial_fails = false;
   };
+  struct Certificate {
+    std::int64_t expires_at = 0;  ///< In seconds of Unix time.
+    std::string authority{};      ///< The subject of a CA's certificate. Empty: the node's own.
+  };
   std::vector<Peer> peers{};
   /// In the handshake, for the certificate, cluster, node, instance or version.
   std::uint64_t connections_refused = 0;
   std::uint64_t frames_rejected = 0;  ///< Bad magic, checksum, length or content.
   std::uint64_t bytes_sent = 0;
   std::uint64_t bytes_received = 0;
+  /// With TLS: of this node's loaded certificate and its CAs, the one that expires first.
+  std::optional<Certificate> certificate{};
 };
 
 }  // namespace raft

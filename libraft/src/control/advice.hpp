@@ -2,7 +2,6 @@
 #pragma once
 
 #include <string>
-#include <string_view>
 
 #include <libraft/membership.hpp>
 #include <libraft/types.hpp>
@@ -11,9 +10,6 @@ namespace raft::control {
 
 /// Stands for the data directory of another node, which this node does not know.
 inline constexpr const char* other_directory = "DIRECTORY";
-
-/// Returns one word of a shell command. It has no control bytes, and is quoted only if necessary.
-std::string shell_word(std::string_view text);
 
 /// Returns the command that lets node `id` join the group through the other `members`.
 std::string join_command(const std::string& id, ClusterId cluster, GroupId group,

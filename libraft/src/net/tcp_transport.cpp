@@ -36,6 +36,7 @@ TransportStatus TcpTransport::status() const {
     status.peers.push_back({link.node, std::move(link.address), link.is_connected,
                             std::move(link.last_error), link.dial_fails});
   }
+  if (tls()) status.certificate = tls()->first_to_expire();
   return status;
 }
 

@@ -5,6 +5,7 @@
 #include <openssl/x509v3.h>
 
 #include <array>
+#include <ctime>
 #include <new>
 #include <string>
 #include <system_error>
@@ -71,6 +72,38 @@ void forbid_resumption(SSL_CTX* context) {
   SSL_CTX_set_num_tickets(context, 0);
 }
 
+using Verification = std::unique_ptr<X509_STORE_CTX, decltype(&X509_STORE_CTX_free)>;
+
+Verification verification_of_own(SSL_CTX* context) {
+  STACK_OF(X509)* chain = nullptr;
+  SSL_CTX_get0_chain_certs(context, &chain);
+  Verification verification(allocated(X509_STORE_CTX_new()), &X509_STORE_CTX_free);
+  X509_STORE_CTX_init(verification.get(), SSL_CTX_get_cert_store(context),
+                      SSL_CTX_get0_certificate(context), chain);
+  return verification;
+}
+
+std::int64_t expiry_of(const X509* certificate) {
+  std::tm time{};
+  return ASN1_TIME_to_tm(X509_get0_notAfter(certificate), &time) == 1 ? ::timegm(&time) : 0;
+}
+
+// Only the chain counts, because the authority's file may also hold a CA that has been replaced.
+TransportStatus::Certificate find_first_to_expire(SSL_CTX* context) {
+  const Verification verification = verification_of_own(context);
+  X509_verify_cert(verification.get());  // It builds the chain even if it fails.
+  ERR_clear_error();
+  TransportStatus::Certificate first{expiry_of(SSL_CTX_get0_certificate(context))};
+  const STACK_OF(X509)* const chain = X509_STORE_CTX_get0_chain(verification.get());
+  for (int i = 1; i < sk_X509_num(chain); ++i) {
+    const X509* const issuer = sk_X509_value(chain, i);
+    std::array<char, 256> subject{};
+    X509_NAME_oneline(X509_get_subject_name(issuer), subject.data(), int{subject.size()});
+    if (expiry_of(issuer) < first.expires_at) first = {expiry_of(issuer), subject.data()};
+  }
+  return first;
+}
+
 }  // namespace
 
 void TlsDeleter::operator()(ssl_st* session) const { SSL_free(session); }
@@ -106,16 +139,14 @@ Result<TlsCredentials> TlsCredentials::read(const TlsFiles& files) {
   return TlsCredentials(shared);
 }
 
+TlsCredentials::TlsCredentials(std::shared_ptr<ssl_ctx_st> context)
+    : context_(std::move(context)), first_to_expire_(find_first_to_expire(context_.get())) {}
+
 // Every node dials and is dialled.
 Result<void> TlsCredentials::check() const {
   SSL_CTX* const context = context_.get();
-  STACK_OF(X509)* chain = nullptr;
-  SSL_CTX_get0_chain_certs(context, &chain);
   for (const int purpose : {X509_PURPOSE_SSL_CLIENT, X509_PURPOSE_SSL_SERVER}) {
-    const std::unique_ptr<X509_STORE_CTX, decltype(&X509_STORE_CTX_free)> verification(
-        allocated(X509_STORE_CTX_new()), &X509_STORE_CTX_free);
-    X509_STORE_CTX_init(verification.get(), SSL_CTX_get_cert_store(context),
-                        SSL_CTX_get0_certificate(context), chain);
+    const Verification verification = verification_of_own(context);
     X509_STORE_CTX_set_purpose(verification.get(), purpose);
     if (X509_verify_cert(verification.get()) != 1) {
       return Error{Errc::invalid_argument,

@@ -6,6 +6,7 @@
 
 #include <libraft/error.hpp>
 #include <libraft/options.hpp>
+#include <libraft/status.hpp>
 #include <libraft/types.hpp>
 #include "wire/connection_machine.hpp"
 
@@ -59,14 +60,18 @@ class TlsCredentials {
   /// invalid_argument, saying why not.
   Result<void> check() const;
 
+  /// The certificate that expires first in the chain from this node's own to the authority.
+  const TransportStatus::Certificate& first_to_expire() const { return first_to_expire_; }
+
   std::unique_ptr<TlsSession> begin(TlsSession::Side side) const {
     return std::make_unique<TlsSession>(*context_, side);
   }
 
  private:
-  explicit TlsCredentials(std::shared_ptr<ssl_ctx_st> context) : context_(std::move(context)) {}
+  explicit TlsCredentials(std::shared_ptr<ssl_ctx_st> context);
 
   std::shared_ptr<ssl_ctx_st> context_;
+  TransportStatus::Certificate first_to_expire_;
 };
 
 }  // namespace raft::net

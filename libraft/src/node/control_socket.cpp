@@ -11,6 +11,7 @@
 #include "control/report.hpp"
 #include "node/node_impl.hpp"
 #include "node/pending_call.hpp"
+#include "util/printable.hpp"
 
 namespace raft {
 namespace node {
@@ -229,7 +230,7 @@ class ControlCommand {
     say(text);
     if (result.verdict == StateComparison::Verdict::equal) return {};
     return {Exit::refused, "the replicas are not known to be equal; run: raftctl status " +
-                               control::shell_word(request_.directory)};
+                               util::shell_word(request_.directory)};
   }
 
   Outcome trust(Group& group) const {

@@ -1,6 +1,7 @@
 // What the enumerations and alternatives are called in logs, scripts and traces.
 #include <variant>
 
+#include <libraft/detail/phrases.hpp>
 #include <libraft/status.hpp>
 #include "protocol/hello.hpp"
 #include "protocol/message.hpp"
@@ -104,7 +105,7 @@ const char* to_string(Refusal reason) {
     case Refusal::version:
       return "version";
     case Refusal::wrong_cluster:
-      return "wrong cluster";
+      return detail::phrase::wrong_cluster;
     case Refusal::wrong_node:
       return "wrong node";
     case Refusal::id_taken:

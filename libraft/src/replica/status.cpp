@@ -78,6 +78,7 @@ Status Replica::status() const {
       core_.is_leader() ? Duration{0} : awake_at - core_.last_leader_contact();
   status.receiving_bytes = snapshots_.receiver().bytes_received();
   status.receiving_bytes_total = snapshots_.receiver().bytes_total();
+  status.snapshot_failure = snapshots_.failure();
   status.counters = context_.counters;
   status.counters.snapshots_sent = snapshots_.sender().delivered();
   status.oldest_session = context_.machine.oldest_session();

@@ -1,10 +1,7 @@
 #include "storage/directory_lock.hpp"
 
-#include <algorithm>
 #include <array>
-#include <cctype>
 #include <cerrno>
-#include <string_view>
 #include <utility>
 
 #include <fcntl.h>
@@ -12,20 +9,10 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "util/printable.hpp"
+
 namespace raft::storage {
 namespace {
-
-// Returns `path` as one argument of a shell command. A plain path gets no quotes.
-std::string quoted_for_shell(const std::string& path) {
-  const bool is_plain = std::ranges::all_of(path, [](char byte) {
-    return std::isalnum(static_cast<unsigned char>(byte)) != 0 ||
-           std::string_view("-_=/.,:@+%").find(byte) != std::string_view::npos;
-  });
-  if (is_plain) return path;
-  std::string text = "'";
-  for (const char byte : path) text += byte == '\'' ? "'\\''" : std::string(1, byte);
-  return text + "'";
-}
 
 Error held_by_another(const FileDescriptor& file, const std::string& folder) {
   std::array<char, 32> process{};
@@ -64,7 +51,7 @@ Result<DirectoryLock> DirectoryLock::acquire(const std::string& folder) {
   if ((status.st_mode & S_IWOTH) != 0 && (own.st_mode & S_IWOTH) == 0) {
     if (own.st_size == 0) ::unlink(path.c_str());  // No process has ever held it.
     return Error{Errc::invalid_argument, "all users may write to data directory " + folder +
-                                             "; run: chmod 700 " + quoted_for_shell(folder)};
+                                             "; run: chmod 700 " + util::shell_word(folder)};
   }
   if (const Result<void> locked = lock(file, LOCK_EX, folder); !locked) return locked.error();
   write_process(file);

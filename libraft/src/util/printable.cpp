@@ -42,6 +42,20 @@ std::string printable(std::string_view text, std::size_t bytes_max) {
   return out;
 }
 
+std::string shell_word(std::string_view text) {
+  constexpr std::string_view plain =
+      "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-+=.,:/@%";
+  if (!text.empty() && text.find_first_not_of(plain) == text.npos) return std::string(text);
+  // Only $'...' can write a control byte, but not every shell knows that form.
+  const bool needs_escapes = printable(text, text.npos) != text;
+  std::string word;
+  for (const char byte : text) {
+    if (needs_escapes && (byte == '\\' || byte == '\'')) word += '\\';
+    word += byte == '\'' && !needs_escapes ? std::string("'\\''") : std::string(1, byte);
+  }
+  return (needs_escapes ? "$'" : "'") + printable(word, text.npos) + "'";
+}
+
 std::string hexadecimal(std::string_view bytes) {
   constexpr std::string_view digits = "0123456789abcdef";
   std::string out;

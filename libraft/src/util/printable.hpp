@@ -11,6 +11,9 @@ namespace raft::util {
 /// longer than `bytes_max` is cut there and ends with "...".
 std::string printable(std::string_view text, std::size_t bytes_max);
 
+/// Returns one word of a shell command. It has no control bytes, and is quoted only if necessary.
+std::string shell_word(std::string_view text);
+
 /// Two lower-case digits for each byte.
 std::string hexadecimal(std::string_view bytes);
 

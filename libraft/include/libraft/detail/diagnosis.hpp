@@ -2,6 +2,7 @@
 #pragma once
 
 #include <array>
+#include <cstdint>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -31,5 +32,15 @@ std::string_view health_state(const Status& status, const TransportStatus& trans
 
 /// For a person: whether an election is under way or the majority is lost.
 std::string why_no_leader(const Status& status);
+
+/// The warning that follows a certificate's name, such as " expires in 9 days". Empty: it is valid
+/// for more than 30 days.
+inline std::string expiry_warning(std::int64_t seconds_left) {
+  constexpr std::int64_t day = std::int64_t{24} * 60 * 60;
+  if (seconds_left > 30 * day) return {};
+  if (seconds_left <= 0) return " has expired";
+  if (seconds_left < 2 * day) return " expires within two days";
+  return " expires in " + std::to_string(seconds_left / day) + " days";
+}
 
 }  // namespace raft::detail

@@ -10,6 +10,14 @@ inline constexpr const char* belongs_to_cluster = " already belongs to cluster "
 /// Follows a node's name in the `conflict` that refuses a membership change until that node has
 /// restored its snapshot. Peers send this text too, so it must not change.
 inline constexpr const char* is_restoring = "is restoring its state";
+/// The reason of a handshake's refusal, in TransportStatus::Peer::last_error.
+inline constexpr const char* wrong_cluster = "wrong cluster";
+/// That refusal's detail is "this is cluster ID, not ID", or ends with "none" if the refused node
+/// has no cluster. Peers send this text, so it must not change.
+inline constexpr const char* this_is_cluster = "this is cluster ";
+inline constexpr const char* no_cluster = "none";
+/// Precedes the node's address in Status::waiting_for while the node waits to be added.
+inline constexpr const char* to_reach_it_at = " to reach it at ";
 /// Precedes the reason why a request or a repair is stalled, as in "waiting for other nodes".
 inline constexpr const char* waiting_for = "waiting for ";
 /// Appears in Status::damage while a healing replica restores a peer's snapshot.

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include <libraft/detail/phrases.hpp>
 #include "replica/members/admission.hpp"
 
 namespace raft::replica {
@@ -260,7 +261,8 @@ std::string Beginning::waiting_for() const {
   if (bootstrap_.is_active()) return bootstrap_.waiting_for();
   if (leader_) return "node " + to_string(leader_) + ", the leader, to send the cluster's data";
   if (is_joining()) return "a member to add this node: " + std::get<Joiner>(state_).last_answer();
-  return "a member to add this node and to reach it at " + start_.home.address;
+  return std::string("a member to add this node and") + detail::phrase::to_reach_it_at +
+         start_.home.address;
 }
 
 void Beginning::tell_waiting() {

@@ -212,6 +212,7 @@ void Snapshots::write_on() {
 /// take_if_due() starts another snapshot for callers that asked when more was applied.
 void Snapshots::snapshot_is_there(const SnapshotInfo& file) {
   pause_ = {};
+  failure_.reset();
   tell_callers({}, file.meta.last.index);
   file_is_there(file);
   remove_old_files();
@@ -221,11 +222,18 @@ void Snapshots::snapshot_is_there(const SnapshotInfo& file) {
 /// each attempt may fill the disk before it fails.
 void Snapshots::no_snapshot(const Error& error) {
   bytes_max_.reset();
+  failure_ = error;
   pause_ = lifecycle::longer(pause_);
   no_start_before_ = context_.ports.driver.now() + pause_;
   RAFT_LOG(context_.ports.log, error, "cannot write a snapshot: " + error.detail);
   tell_callers(error, core_.applied_index());
   sender_.have_none();
+}
+
+// A durable machine tries again only for a peer, so without one no success could end the warning.
+std::optional<Error> Snapshots::failure() const {
+  if (failure_ && context_.machine.is_durable() && stuck_peers().empty()) return std::nullopt;
+  return failure_;
 }
 
 // --- when ---

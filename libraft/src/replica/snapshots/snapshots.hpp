@@ -46,6 +46,8 @@ class Snapshots {
   void send(const core::SnapshotSend& request);
   /// Lists the peers that need a snapshot and whose last transfer failed. Empty if there are none.
   std::string stuck_peers() const;
+  /// See Status::snapshot_failure.
+  std::optional<Error> failure() const;
   /// Stops writing and offering snapshots, because the state machine's state is lost.
   void abandon();
   /// Takes a snapshot if one is due, and removes old files. Returns the index up to which the state
@@ -130,7 +132,8 @@ class Snapshots {
   std::shared_ptr<OwnSnapshot> writing_;
   std::optional<std::uint64_t> bytes_max_;  ///< The size limit of the snapshot that is being taken.
   GivenUp given_up_;                        ///< The last snapshot that exceeded its limit.
-  Duration pause_{};  ///< The retry backoff after failing to write a snapshot.
+  Duration pause_{};              ///< The retry backoff after failing to write a snapshot.
+  std::optional<Error> failure_;  ///< Of the last attempt to write a snapshot.
   Instant no_start_before_{};
   Instant no_verifying_before_{};
   Instant look_for_room_at_{};
