@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <catch2/catch.hpp>
 #include <chrono>
+#include <functional>
 #include <list>
 #include <map>
 #include <memory>
@@ -82,7 +83,6 @@ struct LoneHost final : replica::IdentityKeeper {
   Group& start(std::size_t commands) {
     GroupOptions options;
     options.group = GroupId{groups.size()};
-    options.limits = limits;
     PersistWork log;
     log.entries = history(1, commands + 1);
     const Membership alone{{{own->node, own->instance, "n1", Role::voter, false, {}}}, {}};
@@ -130,7 +130,6 @@ struct LoneHost final : replica::IdentityKeeper {
 
   std::shared_ptr<storage::Identity> own = std::make_shared<storage::Identity>(
       storage::Identity{NodeId{1}, {1, 1}, {7, 7}, BootNumber{1}, {}});
-  Limits limits;
   sim::Disk disk;
   HandWorker worker;
   HandProcess process;
@@ -181,40 +180,16 @@ TEST_CASE("a run of large commands ends soon after its time is up", "[replica][b
   CHECK(node.longest_run == 16);  // Two jobs of 32 KiB take 16 ms.
 }
 
-// Each portion of replies would cause a sync of its own.
-TEST_CASE("the proposals that follow a backlog's replies are written as one batch",
-          "[replica][backlog]") {
-  const Bytes command(GENERATE(1U, 4096U), 'c');
+// Followers that get no entries cannot show that they are quicker than their leader.
+TEST_CASE("a new entry does not wait for a backlog", "[replica][backlog]") {
   LoneHost node;
   LoneHost::Group& group = node.lead();
-  for (std::size_t client = 0; client < backlog; ++client) {
-    group.replica().propose({{}, 0, command}, replica::never,
-                            [&](const Result<Applied>&) { group.propose(1, command); });
-  }
-  const std::uint64_t before = group.batches();
-  node.settle();
-  CHECK(group.replies.size() == backlog);
-  CHECK(group.batches() - before == 2);
-}
-
-TEST_CASE("a new entry does not wait for the end of a long backlog", "[replica][backlog]") {
-  LoneHost node;
-  std::size_t wait_max = 0;
-  SECTION("it waits for the entries that were handed out") {
-    node.limits.apply_bytes_max = backlog / 4 * 4096;
-    wait_max = backlog / 4 + one_job;
-  }
-  SECTION("gathering is off") {
-    node.limits.gathered_bytes_max = 0;
-    wait_max = one_job;
-  }
-  LoneHost::Group& group = node.lead();
-  group.propose(backlog, Bytes(4096, 'c'));
+  group.propose(backlog);
   node.turn();
-  group.propose(1);
   const std::uint64_t before = group.batches();
-  while (group.batches() == before) REQUIRE(node.turn());
-  CHECK(node.applied() <= wait_max);
+  group.propose(1);
+  node.turn();
+  CHECK(group.batches() == before + 1);
 }
 
 TEST_CASE("a backlog does not delay a change of leader", "[replica][backlog]") {
@@ -226,8 +201,7 @@ TEST_CASE("a backlog does not delay a change of leader", "[replica][backlog]") {
     group.replica(leader).propose({{}, 0, "c"}, replica::never, [](const Result<Applied>&) {});
     group.settle();
   }
-  const Index last = group.replica(leader).core().log().last_index();
-  REQUIRE(group.replica(leader).core().commit() == last.prev());
+  REQUIRE(group.replica(leader).status().applied < group.replica(leader).core().commit());
   group.replica(leader).transfer_leadership(follower, HandGroup::tell(HandGroup::nobody()));
   group.run_for(100ms);
   const core::Core& successor = group.replica(follower).core();
@@ -246,6 +220,35 @@ TEST_CASE("a leader does not take its backlog for a hang", "[replica][backlog]")
   // It still gives way if it stays much slower than the others.
   group.run_for(3 * Timing{}.election_timeout);
   CHECK(group.leader() != leader);
+}
+
+// Each job of the leader takes 64 ms, and its timer runs only after every third one. So the reports
+// of its followers are old, and prove them quicker only if they may get well ahead.
+TEST_CASE("a busy leader that applies much more slowly than its followers hands over",
+          "[replica][backlog]") {
+  HandGroup group(3);
+  group.connect();
+  HandNode& slow = group.node(group.leader());
+  slow.driver.has_time_for_one_job = true;
+  std::size_t replies = 0;
+  std::function<void()> call = [&] {
+    slow.replica->propose({{}, 0, "c"}, replica::never, [&](const Result<Applied>& result) {
+      if (!result || !slow.replica->core().is_leader()) return;
+      ++replies;
+      call();
+    });
+  };
+  for (std::size_t caller = 0; caller < 5 * one_job; ++caller) call();
+  for (int turn = 0; turn < 150 && slow.replica->core().is_leader(); ++turn) {
+    slow.driver.is_out_of_time = false;
+    for (const NodeId id : group.ids()) {
+      group.node(id).driver.time += 64ms;
+      if (id != slow.id || turn % 3 == 0) group.replica(id).tick();
+    }
+    group.settle();
+  }
+  CHECK(replies > backlog);
+  CHECK_FALSE(slow.replica->core().is_leader());
 }
 
 // A turn for each job would only cost time.

@@ -71,6 +71,7 @@ struct HandDriver final : replica::Driver {
   }
   replica::Budgets& budgets() override { return shared; }
   bool has_time_to_apply() const override { return !is_out_of_time; }
+  void applied_for(Duration) override { is_out_of_time = is_out_of_time || has_time_for_one_job; }
   void leader_changed(GroupId, NodeId, Term) override {}
   void failed(GroupId, const Error& why) override { failures.push_back(why); }
   void judge_again(NodeId peer) override { judged_again.insert(peer); }
@@ -86,7 +87,8 @@ struct HandDriver final : replica::Driver {
 
   replica::Budgets shared;
   bool lets_sleep = false;
-  bool is_out_of_time = false;  ///< A non-blocking state machine's entries wait meanwhile.
+  bool is_out_of_time = false;        ///< A non-blocking state machine's entries wait meanwhile.
+  bool has_time_for_one_job = false;  ///< Each apply job sets `is_out_of_time`.
   bool next_wake_throws = false;
   Instant time{std::chrono::hours(1)};
   int wakes = 0;

@@ -146,9 +146,9 @@ class Core {
   /// On a leader: the machine does work that the next leader would have too, such as a read. The
   /// wait of entries until `now` is not held against it. Told with every tick meanwhile.
   void excuse_machine(Instant now);
-  /// For a driver that applies a backlog over several turns: a leader's new entries wait while the
-  /// machine has one (see GroupCommit). Returns true if that wait is over, so another turn is due.
-  bool turn_ended(bool has_backlog);
+  /// For a driver that applies a backlog over several turns: says whether entries wait for the next
+  /// turn, so that a leader does not take their wait for a hang.
+  void turn_ended(bool has_backlog);
   /// The machine's state is unusable. Nothing is handed out, and another node is to lead, until a
   /// snapshot is installed or replace_machine() is called.
   void lose_machine();

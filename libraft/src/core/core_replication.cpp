@@ -232,20 +232,13 @@ void Core::append_as_leader(EntryBody&& body) {
   leader.group_commit.appended(size_of(*entry));
   leader.bytes_since_recall += size_of(*entry);
   log_.append(std::move(entry));
-  // The end of the batch or backlog that it waits for brings the next turn.
+  // The end of the batch that it waits for brings the next turn.
   dirty_ = dirty_ || !leader.group_commit.gathers(log_.stable(), hard_.commit);
   if (!dirty_) shrink_log();
 }
 
-bool Core::turn_ended(bool has_backlog) {
-  Leader* const leader = leading();
-  if (leader == nullptr) return false;
-  leader->has_backlog = has_backlog;
-  // A transfer needs the last entries at once, and no proposal could join them.
-  const Index backlog_end = has_backlog && !leader->transfer ? handed_out() : applied_index();
-  const bool is_over = leader->group_commit.await_machine(applied_index(), backlog_end);
-  dirty_ = dirty_ || is_over;
-  return is_over;
+void Core::turn_ended(bool has_backlog) {
+  if (Leader* const leader = leading()) leader->has_backlog = has_backlog;
 }
 
 void Core::send_appends() {

@@ -14,9 +14,6 @@ namespace raft::core {
 /// They wait for the leader's own disk. They wait for the majority as well if the last one came
 /// soon after that disk, so that one batch is under way at a time. Where the network is slower than
 /// the disks several are, one behind the other.
-///
-/// They also wait while the state machine applies a backlog over several turns. Its replies leave
-/// in portions then, and the proposals that follow each portion would need a sync of their own.
 class GroupCommit {
  public:
   /// `bytes_max`: see Limits::gathered_bytes_max.
@@ -24,12 +21,8 @@ class GroupCommit {
 
   void appended(std::size_t bytes) { waiting_bytes_ += bytes; }
 
-  /// Makes new entries wait until the state machine has applied `backlog_end`. A wait is never
-  /// extended, so a backlog that is refilled cannot hold them for ever. Returns true if a wait has
-  /// just ended.
-  bool await_machine(Index applied, Index backlog_end);
-
-  /// Whether a new entry has to wait, with how far the log is written on this disk and committed.
+  /// Whether a new entry has to wait for a batch that is under way, with how far the log is written
+  /// on this disk and committed.
   bool gathers(Index written, Index committed) const;
 
   /// Called once a turn, with the end of the log and how far it is on this disk and committed.
@@ -52,7 +45,6 @@ class GroupCommit {
   std::size_t bytes_max_;
   std::size_t waiting_bytes_ = 0;  ///< Behind released_.
   Index released_;
-  std::optional<Index> backlog_end_;
   std::optional<Timed> timed_;
   bool is_majority_near_ = true;
 };

@@ -261,9 +261,8 @@ void Replica::pump() try {
 void Replica::run_completions(std::size_t bytes_max) {
   const bool has_more = requests_.results().deliver(bytes_max);
   const lifecycle::MachineState& machine = context_.machine.state();
-  // After the replies, so that the proposals that follow a backlog's last ones join the batch.
-  const bool has_batch = core_.turn_ended(context_.machine.has_yielded());
-  if (has_more || has_batch || (machine.has_entries() && !machine.job())) context_.wake();
+  core_.turn_ended(context_.machine.has_yielded());
+  if (has_more || (machine.has_entries() && !machine.job())) context_.wake();
 }
 
 void Replica::carry_out(core::Ready& ready) {
