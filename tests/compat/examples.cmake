@@ -129,3 +129,18 @@ frozen_example(42ea69a_counters examples/42ea69a/existing_server/main.cpp
   TODAY counters USES 42ea69a_replication)
 frozen_example(42ea69a_test_counters examples/42ea69a/existing_server/test.cpp
   TODAY test_counters USES libraft::sim)
+
+foreach(name change_feed rocksdb_node shards)
+  frozen_example(9a52b7e_${name} examples/9a52b7e/${name}.cpp TODAY ${name} USES libraft::raft)
+endforeach()
+frozen_example(9a52b7e_tutorial_main examples/9a52b7e/tutorial/main.cpp
+  HEADERS examples/c28e5aa/tutorial USES libraft::raft)
+frozen_example(9a52b7e_ledger examples/9a52b7e/ledger/main.cpp
+  HEADERS examples/42ea69a/ledger examples/8d9fa19/ledger examples/c03c8b7/ledger
+  USES c03c8b7_json libraft::raft)
+frozen_example(9a52b7e_replication examples/9a52b7e/existing_server/replication.cpp LIBRARY
+  TODAY replication USES libraft::raft)
+frozen_example(9a52b7e_counters examples/9a52b7e/existing_server/main.cpp
+  TODAY counters USES 9a52b7e_replication)
+frozen_example(9a52b7e_test_counters examples/9a52b7e/existing_server/test.cpp
+  TODAY test_counters USES libraft::sim)

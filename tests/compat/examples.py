@@ -82,7 +82,29 @@ def main(programs, release, folder):
             printed = output(ledger, requests)
             expect(re.match(answers, printed), f"the ledger answers {requests!r} with {printed!r}")
 
-    if release == "42ea69a":
+    def check_change_feed():
+        feed = "ann has ticket 1\nmissed some; 1001 tickets are drawn\neve has ticket 1002\n"
+        check(start("change_feed"), feed, "ann\n" + "crowd " * 1000 + "\neve\n")
+
+    def check_rocksdb_node_and_shards():
+        counters, shards = (tempfile.mkdtemp(dir=folder) for _ in range(2))
+        for run in (1, 2):
+            node = start("rocksdb_node", "1", "127.0.0.1:0", "new", cwd=counters)
+            check(node, f"{5 * run}\n1\n1\n", "add kept 5\nadd brief 1\ndel brief\n")
+        for wanted, commands in (
+            ("ok\nok\n1\n", "place users 1\nput users ada 36\ngroups\n"),
+            ("= 36\nok\nno such shard\n", "get users ada\ndrop users\nget users ada\n"),
+        ):
+            check(start("shards", "1", MEMBERS[0], cwd=shards), wanted, commands)
+
+    if release == "9a52b7e":
+        check_change_feed()
+        check_rocksdb_node_and_shards()
+        with scratch(folder) as own:
+            tutorial = os.path.abspath(f"{programs}/{release}_tutorial_main")
+            one, two, _ = (Console(own, f"node-{n}", 120).start(tutorial, n) for n in "123")
+            expect((one.ask("up"), two.ask("get")) == ("1", "1"), "the tutorial does not count")
+    if release in ("42ea69a", "9a52b7e"):
         tls_flags(folder)
         shutil.copy(f"{folder}/node.pem", f"{folder}/ca.pem")
         check_ledger("--tls=.")
@@ -107,8 +129,7 @@ def main(programs, release, folder):
         expect(len(replay) < len(packets), "--packets adds nothing")
         return
     if release == "8814f5e":
-        feed = "ann has ticket 1\nmissed some; 1001 tickets are drawn\neve has ticket 1002\n"
-        check(start("change_feed"), feed, "ann\n" + "crowd " * 1000 + "\neve\n")
+        check_change_feed()
         check(start("drive_the_core"), "1: ab\n2: ab\n3: ab\n")
         expect(output(start("tutorial_simulate", "1..3")), "the simulation printed nothing")
         follow_tutorial(os.path.abspath(f"{programs}/{release}_tutorial_main"), folder)
@@ -119,16 +140,9 @@ def main(programs, release, folder):
         expect(output(start("simulate_rocksdb", "1..2")), "the simulation printed nothing")
         return
     if release == "b8cf9d4":
-        counters, shards = (tempfile.mkdtemp(dir=folder) for _ in range(2))
         for run in (1, 2):
             check(start("readme"), f"{run}\n")
-            node = start("rocksdb_node", "1", "127.0.0.1:0", "new", cwd=counters)
-            check(node, f"{5 * run}\n1\n1\n", "add kept 5\nadd brief 1\ndel brief\n")
-        for wanted, commands in (
-            ("ok\nok\n1\n", "place users 1\nput users ada 36\ngroups\n"),
-            ("= 36\nok\nno such shard\n", "get users ada\ndrop users\nget users ada\n"),
-        ):
-            check(start("shards", "1", MEMBERS[0], cwd=shards), wanted, commands)
+        check_rocksdb_node_and_shards()
         for name, seeds in (("simulate_an_upgrade", "1..3"), ("simulate_rocksdb", "1..2")):
             expect(output(start(name, seeds)), f"{name} printed nothing")
         return

@@ -1,5 +1,5 @@
 #!/usr/bin/env -S python3 -B
-"""kvctl_surface.py KVSERVER KVCTL: does a script for the kvctl of release 42ea69a still work?
+"""kvctl_surface.py KVSERVER KVCTL: does a script for the kvctl of release 9a52b7e still work?
 
 Uses each command, option, variable and exit code, on two nodes with TLS and tokens. Further JSON
 fields, further lines after a message, and anything on the standard error never fail a check.

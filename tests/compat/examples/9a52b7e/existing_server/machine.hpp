@@ -1,0 +1,31 @@
+// Makes a state machine of the store.
+#pragma once
+
+#include <libraft/state_machine.hpp>
+#include <map>
+
+#include "store.hpp"
+
+struct Machine final : raft::MemoryMachine {
+  explicit Machine(const Settings& settings) : store(settings) {}
+
+  std::string apply(const raft::AppliedEntry& entry) override {
+    const std::int64_t now = entry.time.since_founding / std::chrono::milliseconds(1);
+    if (entry.command.starts_with("add ")) return store.add(std::string(entry.command), now);
+    if (entry.command == "expire") return store.expire(now);
+    throw raft::NewerFormat("this kind of command");
+  }
+
+  std::string save() const override { return store.dump(); }
+  void load(const std::string& saved) override { store.load(saved); }
+  std::unique_ptr<raft::SnapshotReader> capture_for_digest() override {
+    // This reads the data itself, so that a field which the dump loses makes the digests differ.
+    std::ostringstream sorted;
+    for (const auto& [key, item] : std::map(store.items.begin(), store.items.end())) {
+      sorted << key << ' ' << item.value << ' ' << item.end << '\n';
+    }
+    return raft::snapshot_of(sorted.str());
+  }
+
+  Store store;
+};

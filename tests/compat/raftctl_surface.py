@@ -1,0 +1,125 @@
+#!/usr/bin/env -S python3 -B
+"""raftctl_surface.py RAFTCTL PROGRAM FOLDER: does a script for the raftctl of 9a52b7e still work?
+
+PROGRAM is today's operated_program, and FOLDER has both programs of the last release. The script
+uses every command, flag and exit code of 9a52b7e, with each release's tool on the other's nodes.
+"""
+import os
+import re
+import shutil
+import subprocess
+import sys
+
+from rig.checks import PATIENCE, expect, wait_for
+from rig.ports import HOST, take_ports
+from rig.process import Console, environment, scratch
+from rig.tls import tls_flags
+
+LATER_REQUESTS = ("status 1 --wait=1h", "backup 1 later --stale")
+
+
+class Script:
+    """The directory of node N is named N."""
+
+    def __init__(self, folder, raftctl, program):
+        self.folder, self.raftctl, self.program = folder, raftctl, program
+        self.addresses = {id: f"{HOST}:{take_ports(1)[0]}" for id in (1, 2, 3)}
+        self.nodes = {id: Console(folder, f"node-{id}", PATIENCE) for id in self.addresses}
+        tls_flags(folder)
+        shutil.copy(folder / "node.pem", folder / "ca.pem")
+
+    def start(self, id, directory=None, **variables):
+        words = [self.program, str(id), directory or str(id), f"{id}={self.addresses[id]}"]
+        return self.nodes[id].launch(words, bufsize=0, stdin=subprocess.PIPE,
+                                     stdout=subprocess.PIPE, env=environment(TLS=".", **variables))
+
+    def run(self, line):
+        return subprocess.run([self.raftctl, *line.split()], cwd=self.folder, capture_output=True,
+                              text=True, timeout=PATIENCE)
+
+    def exits(self, code, line):
+        done = self.run(line)
+        expect(done.returncode == code, f"{done} should exit with {code}")
+        return done.stdout + done.stderr
+
+    def awaits(self, code, line, pattern=""):
+        def has_come():
+            done = self.run(line)
+            return done.returncode == code and re.search(pattern, done.stdout)
+        wait_for([], has_come, f"{line} exits with {code} and prints {pattern!r}", PATIENCE)
+
+    def operate_one_node(self):
+        expect(self.start(1).ask("count") == "1", "the node does not count")
+        self.awaits(0, "status 1")
+        for line in ("status 1", "metrics 1", "snapshot 1", "backup 1 saved"):
+            self.exits(0, line)
+            self.exits(0, f"{line} --group=0")
+        for line in ("--help", "--version", "reload-tls 1", "inspect saved"):
+            self.exits(0, line)
+        expect("\nraft_leader_id 1\n" in self.exits(0, "metrics 1"), "a metric is missing")
+        self.exits(1, "remove 1 9")
+        self.exits(1, "recover 1 --id=1 --yes")
+        self.exits(2, "remove 1 x")
+        self.exits(4, "status 2")
+
+    def operate_three_nodes(self):
+        cluster = re.search("cluster ([0-9a-f]{32})", self.exits(0, "status 1"))[1]
+        (self.folder / "2").mkdir()
+        self.exits(0, f"join 2 --id=2 --cluster={cluster} --through={self.addresses[1]} --group=0")
+        self.start(2)
+        self.awaits(0, "status 2", r"\n  2 .* voter")
+        self.start(3, WAITS="1")
+        self.awaits(1, "status 3")
+        self.exits(0, f"add 1 3 {self.addresses[3]} --group=0")
+        self.awaits(0, "status 3", r"\n  3 .* voter")
+        # A leader hands over only to a node that keeps pace, and a comparison needs all of them.
+        for line in ("transfer 1", "transfer 1 1 --group=0", "compare 1"):
+            self.awaits(0, line)
+        self.nodes[1].ask("differ")
+        self.exits(1, "compare 1 --group=0")
+        self.exits(0, "trust 1 1 --group=0")
+        for node in self.nodes.values():
+            wait_for([], lambda: node.ask("get") == "101", f"{node} is healed", PATIENCE)
+        self.exits(0, "remove 1 3 --group=0")
+
+    def operate_stopped_nodes(self):
+        for node in self.nodes.values():
+            node.stop(kill=True)
+        self.exits(0, "inspect 1")
+        self.exits(0, "inspect 1 --durable")
+        self.exits(2, "recover 1 --id=1 --durable")
+        self.exits(0, "recover 1 --id=1 --yes")
+        expect(self.start(1).ask("count") == "102", "the recovered node has another state")
+        (self.folder / "new").mkdir()
+        self.exits(0, "restore new saved")
+        expect(self.start(2, "new").ask("count") == "2", "the restored node has another state")
+
+    def lose_the_outcome(self):
+        """The node dies while it waits for a new member."""
+        words = [self.raftctl, "add", "1", "3", self.addresses[3]]
+        with subprocess.Popen(words, cwd=self.folder) as tool:
+            wait_for([], lambda: "learner" in self.run("status 1").stdout, "a learner", PATIENCE)
+            self.nodes[1].stop(kill=True)
+            expect(tool.wait(PATIENCE) == 3, f"an unknown outcome exits with {tool.returncode}")
+
+    def ask_for_later_things(self):
+        for line in LATER_REQUESTS:
+            done = self.run(line)
+            expect(done.returncode in (1, 2) and "release" in done.stderr, f"{done}")
+        expect(not list(self.folder.glob("later*")), "a refused backup has left a file")
+
+
+def main(raftctl, program, earlier):
+    for tool, node in ((f"{earlier}/raftctl", program), (raftctl, f"{earlier}/operated_program")):
+        with scratch() as folder:
+            script = Script(folder, tool, node)
+            script.operate_one_node()
+            if node != program:
+                script.ask_for_later_things()
+            script.operate_three_nodes()
+            script.operate_stopped_nodes()
+            script.lose_the_outcome()
+
+
+if __name__ == "__main__":
+    main(*map(os.path.abspath, sys.argv[1:])) if len(sys.argv) == 4 else sys.exit(__doc__)
