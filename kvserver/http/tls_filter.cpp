@@ -30,7 +30,8 @@ struct TlsFilter::Bio {
   }
 
   static int write(BIO* bio, const char* from, std::size_t size, std::size_t* count) {
-    filter_of(bio).output_.append(from, size);
+    TlsFilter& filter = filter_of(bio);
+    if (!filter.is_shut_down_) filter.output_.append(from, size);
     *count = size;
     return 1;
   }
@@ -70,7 +71,7 @@ TlsFilter::Input TlsFilter::decrypt(std::string_view received, std::string& plai
   reads_left_ = 2 * records_max;  // OpenSSL reads a record's header, and then its body.
   Input input = read_records(plain);
   // OpenSSL answers each request for new keys or a renegotiation, also if the client reads nothing.
-  if (was_ready && output_.size() > plain_in_output_ + overhead_bytes_max) {
+  if (was_ready && output_.size() > plain_in_output_ + piece_overhead_ + overhead_bytes_max) {
     failure_ = "it does not read the answers to its TLS messages";
     input = Input::broken;
   }
@@ -116,22 +117,26 @@ TlsFilter::Input TlsFilter::fail() {
 bool TlsFilter::encrypt(std::string_view unsent) {
   if (plain_in_output_ != 0 || unsent.empty()) return true;
   const std::size_t size = std::min(unsent.size(), piece_bytes);
-  output_.reserve(output_.size() + size + size / 256 + 64);  // With the records' overhead.
+  const std::size_t before = output_.size();
+  output_.reserve(before + size + size / 256 + 64);  // With the records' overhead.
   if (::SSL_write(session_.get(), unsent.data(), static_cast<int>(size)) <= 0) {
     fail();
     return false;
   }
   plain_in_output_ = size;
+  piece_overhead_ = std::max(output_.size() - before, size) - size;
   return true;
 }
 
 void TlsFilter::shut_down() {
   if (::SSL_shutdown(session_.get()) < 0) ::ERR_clear_error();
+  is_shut_down_ = true;
 }
 
 // The overhead counts as sent first, so some plaintext is unsent until the last byte has left.
 std::size_t TlsFilter::sent(std::size_t bytes) {
   output_.erase(0, bytes);
+  piece_overhead_ -= std::min(piece_overhead_, bytes);
   if (output_.empty()) std::string().swap(output_);
   const std::size_t left = std::min(plain_in_output_, output_.size());
   return std::exchange(plain_in_output_, left) - left;

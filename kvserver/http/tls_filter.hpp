@@ -19,9 +19,9 @@ class TlsFilter {
  public:
   /// decrypt() takes at most so many records. A record of 30 bytes can demand new keys.
   static constexpr int records_max = 16;
-  /// encrypt() takes at most so many bytes. Their records fit into one TCP packet of 64 KiB.
+  /// encrypt() takes at most so many bytes. Full records of them fit into one TCP packet of 64 KiB.
   static constexpr std::size_t piece_bytes = std::size_t{60} << 10;
-  /// After the handshake, the connection breaks if more than this is unsent besides the plaintext.
+  /// After the handshake, the connection breaks if more than this is unsent besides the piece.
   static constexpr std::size_t overhead_bytes_max = std::size_t{4} << 10;
 
   /// After any result but `open`, decrypt() must not be called again.
@@ -47,7 +47,8 @@ class TlsFilter {
   /// Adds the first piece of `unsent` to output(), unless a piece is still there. `unsent` is the
   /// plaintext that sent() has not reported yet. False: the connection is broken; see failure().
   [[nodiscard]] bool encrypt(std::string_view unsent);
-  /// Adds the closing alert to output().
+  /// Adds the closing alert to output(). Nothing follows it, although OpenSSL would still answer a
+  /// request for new keys: the socket is then shut for sending, and a write would reset it.
   void shut_down();
   /// The bytes for the socket.
   std::string_view output() const { return output_; }
@@ -65,6 +66,7 @@ class TlsFilter {
 
   std::unique_ptr<ssl_st, void (*)(ssl_st*)> session_;
   bool is_ready_ = false;
+  bool is_shut_down_ = false;
   const char* failure_ = "";
 
   std::string_view input_;  // What OpenSSL has yet to read. Empty outside decrypt().
@@ -73,6 +75,7 @@ class TlsFilter {
 
   std::string output_;
   std::size_t plain_in_output_ = 0;  // The plaintext that sent() has yet to report.
+  std::size_t piece_overhead_ = 0;   // What its records add, which the client can make large.
 };
 
 }  // namespace kv

@@ -25,8 +25,10 @@ kv::HttpTls server_context(std::uint64_t options) {
 }
 
 struct Pair {
-  explicit Pair(int version, std::uint64_t options = 0)
-      : context(server_context(options)), server(*context->native_handle()), client(version) {
+  explicit Pair(int version, std::uint64_t options = 0, void (*prepare)(SSL*) = nullptr)
+      : context(server_context(options)),
+        server(*context->native_handle()),
+        client(version, {}, 0, prepare) {
     while (!server.is_ready()) {
       REQUIRE(server.decrypt(client.output(), plain) == Input::open);
       REQUIRE_FALSE(server.output().empty());
@@ -80,6 +82,35 @@ TEST_CASE("a reply is encrypted one piece at a time, and counted as plaintext", 
   }
   CHECK(pair.server.output().empty());
   CHECK((pair.client.plain == reply));
+}
+
+// Catches a slow client that pipelines, and is taken for one that reads no answers.
+TEST_CASE("the overhead of small records does not break a connection", "[http][tls]") {
+  Pair pair(TLS1_2_VERSION, 0, [](SSL* session) {
+    ::SSL_set_cipher_list(session, "ECDHE-ECDSA-AES256-SHA384");
+    ::SSL_set_tlsext_max_fragment_length(session, TLSEXT_max_fragment_length_512);
+  });
+  const std::string reply = test::numbered_bytes(TlsFilter::piece_bytes);
+  REQUIRE(pair.server.encrypt(reply));
+  REQUIRE(pair.server.output().size() > reply.size() + TlsFilter::overhead_bytes_max);
+  while (!pair.server.output().empty()) {
+    REQUIRE(pair.server.decrypt(pair.client.encrypt("next"), pair.plain) == Input::open);
+    pair.deliver(3000);
+  }
+  CHECK((pair.client.plain == reply));
+}
+
+// A write to the shut socket would reset it, and the client would lose the end of its last reply.
+TEST_CASE("nothing follows the closing alert, also if the client asks for new keys",
+          "[http][tls]") {
+  Pair pair(TLS1_3_VERSION);
+  pair.server.shut_down();
+  pair.server.sent(pair.server.output().size());
+  for (int i = 0; i < 5; ++i) {
+    REQUIRE(pair.server.decrypt(pair.client.update_keys(true), pair.plain) == Input::open);
+    REQUIRE(pair.server.output().empty());
+  }
+  CHECK(pair.server.decrypt(pair.client.closing_alert(), pair.plain) == Input::ended);
 }
 
 TEST_CASE("a renegotiation is refused, and unread refusals do not pile up", "[http][tls]") {

@@ -64,7 +64,8 @@ SSL_CTX* client_context() {
 
 }  // namespace
 
-TlsPeer::TlsPeer(int version, const TlsTicket& resumed, std::uint64_t options)
+TlsPeer::TlsPeer(int version, const TlsTicket& resumed, std::uint64_t options,
+                 void (*prepare)(SSL*))
     : session_(SSL_new(client_context()), &SSL_free) {
   SSL* const session = session_.get();
   SSL_set_app_data(session, &secret_);
@@ -73,6 +74,7 @@ TlsPeer::TlsPeer(int version, const TlsTicket& resumed, std::uint64_t options)
   SSL_set_max_proto_version(session, version);
   SSL_set_session(session, resumed.get());
   SSL_set_bio(session, BIO_new(BIO_s_mem()), BIO_new(BIO_s_mem()));
+  if (prepare != nullptr) prepare(session);
   SSL_connect(session);
 }
 

@@ -15,8 +15,10 @@ using TlsTicket = std::shared_ptr<SSL_SESSION>;
 /// Accepts any certificate with a key of the type P-256.
 class TlsPeer {
  public:
-  /// `version` is TLS1_2_VERSION or TLS1_3_VERSION. `options` are OpenSSL's.
-  explicit TlsPeer(int version, const TlsTicket& resumed = {}, std::uint64_t options = 0);
+  /// `version` is TLS1_2_VERSION or TLS1_3_VERSION. `options` are OpenSSL's. `prepare` may change
+  /// the session before its handshake.
+  explicit TlsPeer(int version, const TlsTicket& resumed = {}, std::uint64_t options = 0,
+                   void (*prepare)(SSL*) = nullptr);
   TlsPeer(const TlsPeer&) = delete;
   TlsPeer& operator=(const TlsPeer&) = delete;
 
