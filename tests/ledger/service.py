@@ -92,6 +92,15 @@ def bounds_the_replay_of_interest(node, address):
     node.terminate()
 
 
+def takes_no_snapshot_for_quick_commands(node, address):
+    node.begin(f"--members={address}", "--interest-every=1h")
+    for _ in range(1000):
+        node.answer(DEPOSIT)
+    node.terminate()
+    files = list(node.folder.glob(f"data-{node.name}/snapshots/*"))
+    expect(not files, f"deposits have caused the snapshots {files}")
+
+
 def main(program, folder):
     for flags in ([], ["--id=x"], ["--id=1", "--data=d", "--colour=red"], ["--id"]):
         refused = subprocess.run([program, *flags], capture_output=True, text=True, cwd=folder)
@@ -134,6 +143,7 @@ def main(program, folder):
     restored.process.stdin.close()
     expect(restored.process.wait(PATIENCE) == 0, "the end of the input does not end the node")
     bounds_the_replay_of_interest(Node(program, folder, 1, "paying"), addresses[3])
+    takes_no_snapshot_for_quick_commands(Node(program, folder, 1, "busy"), addresses[3])
 
 
 if __name__ == "__main__":

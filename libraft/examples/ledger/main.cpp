@@ -8,6 +8,7 @@
 #include <csignal>
 #include <fstream>
 #include <iostream>
+#include <libraft/node.hpp>
 #include <system_error>
 #include <thread>
 
@@ -53,6 +54,17 @@ class Input {
   int signals_ = -1;
 };
 
+/// A payment of interest visits every account, and so does a snapshot. This takes at most one
+/// snapshot for each payment, and enough of them that a restart replays about 500 payments at most.
+void bound_replay(raft::Server& server, raft::Duration period, const std::stop_token& stop) {
+  for (raft::Index saved; wait_for(period, stop);) {
+    const raft::Index applied = server.status().applied;
+    if (applied.value < saved.value + 500) continue;
+    saved = applied;
+    server.group().async_take_snapshot([](auto&&...) {});  // The node logs a failure.
+  }
+}
+
 int serve(Flags flags) {
   const Input input;
   std::ofstream feed_file;
@@ -65,8 +77,6 @@ int serve(Flags flags) {
   options.patience = std::chrono::seconds(10);
   options.control_socket = true;
   options.group.machine_version = Ledger::version;
-  // A payment of interest visits every account, so a restart must not replay many of them.
-  if (flags.interest_every > raft::Duration{0}) options.group.retention.snapshot_log_entries = 500;
   options.node.on_failure = [](raft::GroupId, const raft::Error&) { kill(getpid(), SIGTERM); };
 
   // These are destroyed in reverse order: the jobs, then the server, then its state machine.
@@ -78,6 +88,9 @@ int serve(Flags flags) {
   const std::jthread interest([&](const std::stop_token& stop) {
     const auto sleep = [&stop](raft::Duration duration) { return wait_for(duration, stop); };
     if (flags.interest_every > raft::Duration{0}) pay_interest(server, flags.interest_every, sleep);
+  });
+  const std::jthread snapshots([&](const std::stop_token& stop) {
+    if (flags.interest_every > raft::Duration{0}) bound_replay(server, flags.interest_every, stop);
   });
 
   while (const std::optional<std::string> line = input.next_line()) {
