@@ -5,7 +5,6 @@
 #include <variant>
 #include <vector>
 
-#include "kvserver/api/target.hpp"
 #include "kvserver/app.hpp"
 #include "kvserver/process/commands.hpp"
 #include "kvserver/process/exit_code.hpp"
@@ -36,7 +35,7 @@ int main(int count, char** words) {
     std::fprintf(stderr,
                  "kvserver: there is no command '%s' (kvserver help lists them, and kvctl has "
                  "those for a running cluster)\n",
-                 kv::printable(command).c_str());
+                 kv::shown_text(command).c_str());
     return kv::exit_code::usage;
   }
   if (launch.replaces) {

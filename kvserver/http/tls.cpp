@@ -9,7 +9,6 @@
 #include <fstream>
 #include <new>
 #include <optional>
-#include <sstream>
 #include <string_view>
 
 namespace kv {
@@ -39,7 +38,9 @@ std::string cause_in(const std::string& file, bool is_key, boost::system::error_
   if (has("ENCRYPTED")) {
     return "the key in it has a password; remove that with: openssl pkey -in FILE -out NEW";
   }
-  if (has_indented_pem(file)) return "its lines are indented; remove the blanks before them";
+  if (has(" -----BEGIN ") || has("\t-----BEGIN ")) {
+    return "its lines are indented; remove the blanks before them";
+  }
   const bool has_key = has("PRIVATE KEY-----");
   const bool has_certificate = has("CERTIFICATE-----");
   if (is_key && !has_key) {
@@ -158,16 +159,6 @@ raft::Result<HttpTls> read_server_tls(const std::string& certificate, const std:
                            "': use a key of a common type, such as P-256 or RSA 2048"};
   }
   return tls;
-}
-
-bool has_indented_pem(const std::string& file) {
-  std::istringstream lines(text_of(file).value_or(""));
-  for (std::string line; std::getline(lines, line);) {
-    const std::size_t begin = line.find("-----BEGIN ");
-    if (begin == 0 || begin == std::string::npos) continue;
-    if (begin == line.find_first_not_of(" \t")) return true;
-  }
-  return false;
 }
 
 // The files may hold certificates of other chains too, such as a CA that has been replaced.

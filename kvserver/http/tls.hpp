@@ -23,9 +23,6 @@ using HttpTls = std::shared_ptr<boost::asio::ssl::context>;
 raft::Result<HttpTls> read_server_tls(const std::string& certificate, const std::string& key,
                                       const std::string& authority = {});
 
-/// Whether a file has a PEM block whose lines are indented. OpenSSL skips such a block.
-bool has_indented_pem(const std::string& file);
-
 struct CertificateExpiry {
   std::uint64_t time = 0;  ///< In seconds since 1970. 0: there is no certificate.
   std::string name{};      ///< "this node's certificate" or "the CA certificate 'CN=ca'".

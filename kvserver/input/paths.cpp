@@ -6,15 +6,15 @@
 #include <filesystem>
 #include <system_error>
 
+#include <libraft/detail/secrets.hpp>
+
 namespace kv::input {
 
 std::string shown_path(const std::string& path, std::string_view setting) {
   const std::string first = path.substr(0, path.find('/', path.find_first_not_of('/')));
   std::error_code ignored;
   const bool is_path = path.size() < 16 || std::filesystem::exists(first, ignored);
-  if (is_path) return path;
-  const std::string advice = setting.empty() ? "" : "; check " + std::string(setting);
-  return "(not shown, since it may be a secret" + advice + ")";
+  return is_path ? path : raft::detail::hidden_secret(setting);
 }
 
 std::string quoted_for_shell(const std::string& word) {

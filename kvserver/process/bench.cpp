@@ -18,6 +18,7 @@
 #include <iostream>
 #include <random>
 
+#include <libraft/detail/secrets.hpp>
 #include "kvserver/api/tokens.hpp"
 #include "kvserver/http/client.hpp"
 #include "kvserver/process/exit_code.hpp"
@@ -305,7 +306,7 @@ po::options_description describe(Load& load) {
 }
 
 int give_up(int code, const std::string& text) {
-  std::cerr << "kvserver bench: " << text << '\n';
+  std::cerr << "kvserver bench: " << raft::detail::without_secrets(text) << '\n';
   return code;
 }
 
@@ -328,7 +329,7 @@ int run_bench(const std::vector<std::string>& arguments) {
     }
     po::notify(given);
   } catch (const po::error& error) {
-    return give_up(exit_code::usage, error.what() + std::string(" (--help lists all flags)"));
+    return give_up(exit_code::usage, usage_error(error) + " (--help lists all flags)");
   }
   if (load.rate < 0 || load.seconds == 0 || load.connections == 0 || load.keys == 0) {
     return give_up(exit_code::usage, "seconds, connections and keys are numbers from 1");

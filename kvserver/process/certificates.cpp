@@ -143,11 +143,11 @@ void add_node(const std::string& argument, Order& order) {
   const std::uint64_t next = order.nodes.empty() ? 1 : order.nodes.rbegin()->first + 1;
   const std::uint64_t id =
       has_id ? raft::parse_number(argument.substr(0, equals)).value_or(0) : next;
-  if (id == 0) throw po::error("'" + printable(argument) + "' has no id from 1 before its =");
+  if (id == 0) throw po::error("'" + shown_text(argument) + "' has no id from 1 before its =");
   std::vector<std::string> hosts;
   for (const auto host : input::list(std::string_view(argument).substr(has_id ? equals + 1 : 0))) {
     if (is_certifiable(hosts.emplace_back(host))) continue;
-    throw po::error("'" + printable(host) +
+    throw po::error("'" + shown_text(host) +
                     "' is no IP address or name of a host; write no ports, and blanks between "
                     "nodes");
   }
@@ -318,7 +318,7 @@ int run_certificates(const std::vector<std::string>& arguments) {
     make_files(order);
     return exit_code::success;
   } catch (const po::error& error) {
-    std::cerr << "kvserver certificates: " << error.what() << '\n';
+    std::cerr << "kvserver certificates: " << usage_error(error) << '\n';
     return exit_code::usage;
   } catch (const std::runtime_error& error) {
     std::cerr << "kvserver certificates: " << error.what() << '\n';

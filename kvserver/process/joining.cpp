@@ -14,6 +14,7 @@
 #include <utility>
 
 #include <libraft/detail/phrases.hpp>
+#include <libraft/detail/secrets.hpp>
 #include <libraft/offline.hpp>
 #include "kvserver/process/exit_code.hpp"
 #include "kvserver/process/replacing.hpp"
@@ -45,7 +46,8 @@ Failure refuse_to_guess(const Options& options) {
                       !options.join.empty();
   if (content_of(options.data) == FolderContent::data) return {};
   if (!begins)
-    return {exit_code::usage, options.data + " holds no data. " + ways_to_begin(options)};
+    return {exit_code::usage, raft::detail::without_secrets(options.data) + " holds no data. " +
+                                  ways_to_begin(options)};
   return verify_restore(options);
 }
 
@@ -55,7 +57,7 @@ Failure verify_restore(const Options& options) {
   const auto backup = raft::verify_backup(options.restore);
   if (backup) return {};
   const bool is_newer = backup.code() == raft::Errc::newer_format;
-  std::string why = backup.error().detail;
+  std::string why = raft::detail::without_secrets(backup.error().detail);
   std::error_code ignored;
   if (std::filesystem::is_other(options.restore, ignored)) {
     why = options.restore + " is a pipe or a device; save the backup as an unpacked file first";

@@ -9,6 +9,7 @@
 #include <iostream>
 #include <system_error>
 
+#include <libraft/detail/secrets.hpp>
 #include <libraft/offline.hpp>
 #include "kvserver/kv/command.hpp"
 #include "kvserver/kv/store.hpp"
@@ -16,6 +17,7 @@
 #include "kvserver/legacy/converter.hpp"
 #include "kvserver/process/data_folder.hpp"
 #include "kvserver/process/exit_code.hpp"
+#include "kvserver/process/usage.hpp"
 
 namespace kv {
 
@@ -153,7 +155,7 @@ std::optional<int> run_offline(const std::vector<std::string>& arguments) {
     if (!recovers && given.count("data") == 0) throw po::error("name a data directory or a backup");
     po::notify(given);
   } catch (const po::error& error) {
-    return fail(exit_code::usage, command + ": " + error.what());
+    return fail(exit_code::usage, command + ": " + usage_error(error));
   }
 
   std::error_code ignored;
@@ -170,6 +172,9 @@ std::optional<int> run_offline(const std::vector<std::string>& arguments) {
   const auto machine = store_in(data) == StoreKind::rocksdb ? raft::MachineKind::is_durable
                                                             : raft::MachineKind::is_volatile;
   auto found = raft::inspect(data, machine);
+  if (!found && !std::filesystem::exists(data, ignored)) {
+    return fail({found.code(), raft::detail::without_secrets(found.error().detail)});
+  }
   if (!found) return fail(found.error());
   // A store of the first release is read when it is converted.
   const bool has_store = machine == raft::MachineKind::is_durable && !found->needs_conversion &&

@@ -1,10 +1,14 @@
 #include "kvserver/process/usage.hpp"
 
+#include <boost/algorithm/string/replace.hpp>
+#include <boost/program_options/errors.hpp>
 #include <boost/program_options/options_description.hpp>
 #include <cstddef>
 #include <sstream>
 
+#include <libraft/detail/secrets.hpp>
 #include "kvserver/api/help.hpp"
+#include "kvserver/api/target.hpp"
 
 namespace kv {
 namespace {
@@ -83,6 +87,20 @@ std::string flag_lines(const boost::program_options::options_description& descri
     lines += help_entry(term, meaning);
   }
   return lines;
+}
+
+std::string shown_text(std::string_view written) {
+  return printable(raft::detail::without_secrets(written));
+}
+
+std::string usage_error(const boost::program_options::error& error) {
+  using Unknown = boost::program_options::error_with_no_option_name;
+  std::string text = error.what();
+  if (const auto* unknown = dynamic_cast<const Unknown*>(&error)) {
+    const std::string word = unknown->get_option_name();
+    boost::replace_first(text, word, word.substr(0, word.find_first_of("= ")));
+  }
+  return raft::detail::without_secrets(text);
 }
 
 }  // namespace kv

@@ -1,11 +1,13 @@
-// The text that --help prints.
+// The text that --help prints, and that of a wrong command line.
 #pragma once
 
 #include <string>
+#include <string_view>
 
 namespace boost::program_options {
+class error;
 class options_description;
-}
+}  // namespace boost::program_options
 
 namespace kv {
 
@@ -17,5 +19,11 @@ std::string replace_usage();
 
 /// A paragraph for each flag: `--name=VALUE`, its meaning and its default.
 std::string flag_lines(const boost::program_options::options_description& described);
+
+/// Returns what the user has written, for a message: printable, short and without secrets.
+std::string shown_text(std::string_view written);
+
+/// Returns the error's text without secrets, and without the value of an unknown flag.
+std::string usage_error(const boost::program_options::error& error);
 
 }  // namespace kv

@@ -119,6 +119,28 @@ TEST_CASE("a node keeps its files when the process changes its directory", "[nod
   CHECK(fs::is_empty("."));
 }
 
+// Without the warning, a rotation fails only when a peer shows a certificate of the second CA.
+TEST_CASE("a node warns of a CA that it cannot read, and prints no key", "[node][tls]") {
+  const WorkingFolder here;
+  const test::Authority authority;
+  const test::Authority next;
+  TlsFiles tls = authority.issue("node");
+  std::ofstream(tls.authority, std::ios::app)
+      << "\n\xef\xbb\xbf" << std::ifstream(next.issue("node").authority).rdbuf();
+  int warnings = 0;
+  NodeOptions options{.id = {1}, .data_dir = "data", .listen = "127.0.0.1:0", .tls = tls};
+  options.log = [&](LogLevel, std::string_view, std::string_view line) {
+    if (line.ends_with("a byte order mark precedes it")) ++warnings;
+  };
+  boost::asio::io_context context{1};
+  CHECK(Node::open(context, options).value()->reload_tls());
+  CHECK(warnings == 2);
+
+  std::getline(std::ifstream(tls.key), tls.key, '\0');
+  CHECK_THAT(check(tls).error().detail, Catch::StartsWith("cannot use the key '(not shown") &&
+                                            !Catch::Contains(tls.key.substr(30, 20)));
+}
+
 TEST_CASE("a map keeps its folder when the process changes its directory", "[node][paths]") {
   const WorkingFolder here;
   auto map = open_disk_map("map").value();

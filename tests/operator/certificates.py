@@ -317,4 +317,27 @@ def test_an_unusable_pem_file_is_explained(node: Node) -> None:
     expect_in(check(0, ca=pem["ca.pem"] + textwrap.indent(pem["ca.pem"], "  ")), "ca is ignored")
 
 
+def test_a_later_certificate_of_a_ca_file_is_read_or_explained(node: Node) -> None:
+    make(node, "a")
+    make(node, "--dir=other", "a")
+    first, later = ((node.folder / name).read_text() for name in ("other/ca.pem", "ca.pem"))
+
+    def check(folder: str, code: int) -> str:
+        return output_of(node, "--check-config", "--node=1", "--tls-ca=both",
+                         f"--tls-cert={folder}/node-1.pem", f"--tls-key={folder}/node-1.key",
+                         code=code)
+
+    for saved, cause in ((later.encode("utf-8-sig"), ""),
+                         (b"\n# The next CA\n" + later.replace("\n", "\r\n").encode(), ""),
+                         (b"\n" + later.encode("utf-8-sig"), "byte order mark"),
+                         (later.encode("utf-16"), "UTF-16"),
+                         (later.encode("utf-16-be"), "UTF-16"),
+                         (later.replace("\n", "\r").encode(), "CR alone"),
+                         (b"next: " + later.encode(), "other text"),
+                         (ssl.PEM_cert_to_DER_cert(later), "DER")):
+        (node.folder / "both").write_bytes(first.encode() + saved)
+        for output in (check("other", 0), check(".", 2 if cause else 0)):
+            expect(cause in output and ("both is ignored" in output) == bool(cause), output)
+
+
 run(globals())

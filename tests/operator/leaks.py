@@ -1,5 +1,6 @@
 """Catches a key or token that reaches a log or the network in clear text, and a leaked key that
 the manual's steps do not shut out."""
+import base64
 import re
 import select
 import signal
@@ -67,8 +68,6 @@ def test_a_secret_in_place_of_its_path_is_not_printed(node):
                          ("join-token-file", ADMIN), ("join-token-file", f"/{ADMIN}/b=")]:
         variable = {"KVSERVER_" + flag.upper().replace("-", "_"): secret}
         expect_only(flag, is_silent(*node.all_flags(), "--bootstrap", **variable))
-        if flag.endswith("-ca"):  # A CA is no secret, so other messages show its setting's value.
-            continue
         expect_only(flag, is_silent(*check, f"--{flag}", secret))
         is_silent(*check, f"--{flag}=absent", **variable)
         is_silent("--print-config", code=0, **variable)
@@ -79,6 +78,66 @@ def test_a_secret_in_place_of_its_path_is_not_printed(node):
     for path in ("mistyped", f"{node.folder}/no/such/file", "./a-long-and-mistyped-name"):
         for flag in ("token-file", "tls-key"):
             expect_in(output_of(node, *check, f"--{flag}={path}", code=2, **files), path)
+
+
+def misplaced_secrets(node):
+    """Returns pairs of a value and the part of it that must never be printed."""
+    output_of(node, "certificates", HOST)
+    key = (node.folder / "node-1.key").read_text()
+    encoded = base64.b64encode(key.encode()).decode()
+    return [(key, key.splitlines()[1][:12]), (encoded, encoded[40:52]), (ADMIN, ADMIN[:12]),
+            (f"https://admin:sesame@{node.http}/?token=sesame", "sesame")]
+
+
+def expect_hidden(node, secret, *words, **variables):
+    done = node.command(*words, seconds=PATIENCE, **variables)
+    output = done.stdout + done.stderr
+    expect(done.returncode >= 0 and secret.lower() not in output.lower(), f"{variables} {done}")
+    return output
+
+
+def test_no_setting_prints_a_secret(node):
+    """Takes the settings from the server's own table, so that it covers a new one."""
+    names = re.findall(r"^([a-z-]+) = ", output_of(node, "--print-config"), re.M)
+    expect({"node", "join-ca", "config"} < set(names), names)
+    usual = {"KVSERVER_NODE": "1", "KVSERVER_BOOTSTRAP": "true", "KVSERVER_TLS_CA": "ca.pem",
+             "KVSERVER_TLS_CERT": "node-1.pem", "KVSERVER_TLS_KEY": "node-1.key"}
+    for value, secret in misplaced_secrets(node):
+        for name in names:
+            given = usual | {"KVSERVER_" + name.upper().replace("-", "_"): value}
+            # The file is overridden, so a warning quotes both values.
+            write(node, "config", f"{name} = {' '.join(value.split())}/\n")
+            for action in ("--print-config", "--check-config"):
+                output = expect_hidden(node, secret, action, **{"KVSERVER_CONFIG": "config"} | given)
+                expect("not shown" not in output or name in output, f"{name} is unnamed: {output}")
+
+
+def test_no_command_prints_a_secret(node):
+    secrets = misplaced_secrets(node)
+    for command in ("--check-config", "replace", "bench", "certificates", "inspect", "recover"):
+        for flag in ("--password", "--join-token", "--t"):
+            for words in ([f"{flag}=sesame"], [flag, "sesame"], [f"{flag} sesame"]):
+                expect_in(expect_hidden(node, "sesame", command, *words), flag)
+    for value, secret in secrets:
+        for words in ([], ["--check-config"], ["inspect"], ["bench"], ["recover", "--keep"],
+                      ["bench", node.http, "--tls-ca"], ["certificates", "--days"],
+                      ["--node=1", "--data"]):
+            expect_hidden(node, secret, *words, value)
+    for line in (f"admin {ADMIN}==", f"token = {ADMIN}", f"join = {node.http},\n {ADMIN}@b:1"):
+        write(node, "config", line)
+        expect_in(expect_hidden(node, ADMIN, "--check-config", "--config=config"), "config:1")
+
+
+def test_an_ordinary_value_is_printed(node):
+    for path in ("certificates/cluster-ca.pem", "/nowhere/kvserver@1/authority",
+                 "Backups/kv-20270102T103000Z", f"{node.folder}/{ADMIN}"):
+        for name in ("data", "restore", "tls-ca", "join-ca"):
+            expect_in(output_of(node, "--print-config", f"--{name}={path}"), path)
+        expect_in(output_of(node, f"--config={path}", code=2), path)
+    for host in ("kvserver-7d9f8b6c5d-x2k4j", f"{ADMIN}.example", "[2001:db8:85a3::8A2e:370:7334]"):
+        for name, value in (("allow-host", host), ("join", f"https://{host}:6000/"),
+                            ("members", f"1={host}:7000,2={host}:7001")):
+            expect_in(output_of(node, "--print-config", f"--{name}={value}"), value)
 
 
 def test_a_new_ca_shuts_out_a_node_that_is_left_behind(one):

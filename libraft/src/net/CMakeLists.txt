@@ -5,6 +5,8 @@ raft_layer(net QUICK TOGETHER
     environment.cpp
     listener.cpp
     names.cpp
+    pem.cpp
+    secrets.cpp
     settings.cpp
     socket_options.cpp
     tcp_transport.cpp

@@ -11,6 +11,7 @@
 #include <system_error>
 #include <utility>
 
+#include <libraft/detail/secrets.hpp>
 #include "util/assert.hpp"
 
 namespace raft::net {
@@ -58,8 +59,9 @@ std::string describe_verdict(long verdict) {
 
 // The oldest error is the cause; later ones name the functions that passed it on.
 Error unusable(const char* what, const std::string& file) {
-  return {Errc::invalid_argument,
-          std::string("cannot use the ") + what + " '" + file + "': " + describe(ERR_get_error())};
+  return {Errc::invalid_argument, std::string("cannot use the ") + what + " '" +
+                                      detail::without_secrets(file) +
+                                      "': " + describe(ERR_get_error())};
 }
 
 // Without this, OpenSSL would ask for a password at the terminal.

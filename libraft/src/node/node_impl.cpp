@@ -4,6 +4,7 @@
 #include <system_error>
 #include <utility>
 
+#include <libraft/detail/pem.hpp>
 #include <libraft/settings.hpp>
 #include "net/socket_options.hpp"
 #include "node/clock.hpp"
@@ -24,12 +25,16 @@ class Completing {
   const bool before_;
 };
 
-Result<net::TlsCredentials> read_tls(const TlsFiles& files) {
+Result<net::TlsCredentials> read_tls(const TlsFiles& files, const util::Log& log = {}) {
   auto credentials = net::TlsCredentials::read(files);
   if (!credentials) return credentials;
+  std::string skipped = detail::skipped_certificate(files.authority);
+  if (skipped.empty()) skipped = detail::skipped_certificate(files.certificate);
   if (const auto checked = credentials->check(); !checked) {
-    return Error{checked.code(), files.certificate + ": " + checked.error().detail};
+    return Error{checked.code(), files.certificate + ": " + checked.error().detail +
+                                     (skipped.empty() ? "" : "; " + skipped)};
   }
+  if (!skipped.empty()) RAFT_LOG(log, warning, skipped);
   return credentials;
 }
 
@@ -71,7 +76,7 @@ Node::Impl::~Impl() {
 
 Result<void> Node::Impl::listen() {
   if (options_.tls) {
-    auto credentials = read_tls(*options_.tls);
+    auto credentials = read_tls(*options_.tls, log_);
     if (!credentials) return credentials.error();
     transport_.set_tls(*std::move(credentials));
   }
@@ -97,7 +102,7 @@ Result<void> Node::Impl::adopt(int descriptor) {
 
 Result<void> Node::Impl::reload_tls() {
   if (!options_.tls) return {};
-  auto credentials = read_tls(*options_.tls);
+  auto credentials = read_tls(*options_.tls, log_);
   if (!credentials) return credentials.error();
   strand_.dispatch([this, alive = alive_, credentials = *std::move(credentials)] {
     if (!alive.expired()) transport_.set_tls(credentials);
