@@ -122,6 +122,35 @@ def a_retry_avoids_connections_that_went_silent_together(client: Client) -> None
         same(len(lost), 1)
 
 
+@needs("burst")
+def a_call_tries_one_dead_connection_for_each_node(client: Client) -> None:
+    """Both nodes have served a burst. A firewall then forgets the connections, and a node dies."""
+    all_are_open, served, forgotten, lost = threading.Event(), [], set(), []
+
+    def serve(exchange: Exchange) -> None:
+        if exchange.connection in forgotten:
+            lost.append(exchange.server.url)
+        elif exchange.server is healthy:
+            served.append(exchange.path)
+            if len(served) >= 8:
+                all_are_open.set()
+            all_are_open.wait(PATIENCE)
+            answer_one(exchange)
+        elif not forgotten:
+            exchange.answer(503, b"", keep_alive=True)
+
+    with Front(client.node, serve) as first, Front(client.node, serve) as second:
+        client.open(first.url, second.url, timeout=PATIENCE)
+        for healthy in (first, second):
+            served.clear()
+            all_are_open.clear()
+            same(client("burst", b"n", 8), [1] * 8)
+        forgotten.update(each.connection for each in first.requests + second.requests)
+        healthy = first
+        same(client("get", b"n"), [b"1"])
+        same(sorted(lost), sorted(set(lost)))
+
+
 @needs("sessions")
 def a_forgotten_name_is_replaced(client: Client) -> None:
     steps = [answer_one, lambda each: each.refuse(409, "session_expired", "unknown"), answer_one]
@@ -270,6 +299,7 @@ CASES: list[Case] = [
     a_bad_gateway_is_retried, an_error_of_the_caller_keeps_the_node,
     a_closed_idle_connection_keeps_the_node, a_forgotten_name_is_replaced,
     a_retry_avoids_connections_that_went_silent_together,
+    a_call_tries_one_dead_connection_for_each_node,
     a_deadline_may_be_below_a_second, a_long_poll_outlasts_the_timeout,
     a_silent_first_node_costs_little, a_slow_cluster_is_served, a_large_upload_is_not_cut_short,
     a_watch_outlasts_an_outage, concurrent_calls_count_once,
