@@ -75,8 +75,9 @@ add_subdirectory(clients)
 # kvctl is one unit, so that the client's headers are read once. It mostly waits, and -O1 is enough.
 add_executable(kvctl
   input/lines.cpp input/values.cpp
-  kvctl/arguments.cpp kvctl/backup.cpp kvctl/cluster.cpp kvctl/connection.cpp kvctl/keys.cpp
-  kvctl/main.cpp kvctl/output.cpp kvctl/replacement.cpp kvctl/requests.cpp kvctl/status.cpp)
+  kvctl/arguments.cpp kvctl/backup.cpp kvctl/cluster.cpp kvctl/connection.cpp kvctl/import.cpp
+  kvctl/keys.cpp kvctl/listed_key.cpp kvctl/main.cpp kvctl/output.cpp kvctl/replacement.cpp
+  kvctl/requests.cpp kvctl/status.cpp)
 set_target_properties(kvctl PROPERTIES UNITY_BUILD ON UNITY_BUILD_BATCH_SIZE 0)
 target_include_directories(kvctl PRIVATE ${PROJECT_SOURCE_DIR})
 target_compile_definitions(kvctl PRIVATE KVSERVER_VERSION="${PROJECT_VERSION}")

@@ -93,41 +93,24 @@ class UnfinishedFile {
   int descriptor_ = -1;
 };
 
-// Counts the downloaded bytes, and shows the count.
-class Progress {
- public:
-  void add(std::size_t bytes) {
-    bytes_ += bytes;
-    const auto now = std::chrono::steady_clock::now();
-    if (now < next_) return;
-    next_ = now + std::chrono::milliseconds(200);
-    line_.show("received " + size_text(bytes_));
-  }
-
-  std::uint64_t bytes() const { return bytes_; }
-
- private:
-  ProgressLine line_;
-  std::uint64_t bytes_ = 0;
-  std::chrono::steady_clock::time_point next_;
-};
-
 // Downloads a snapshot and returns its size. Throws if the snapshot is corrupt.
 std::uint64_t download(Cache& cache, const Arguments& arguments,
                        const std::function<void(std::string_view)>& write) {
   Verifier verifier;
-  Progress progress;
+  ProgressLine progress;
+  std::uint64_t bytes = 0;
   Cache::Call call{.path = "/v1/snapshot", .timeout = cache.options.timeout};
   if (arguments.has("stale")) call.query = "consistency=stale";
   call.receive = [&](std::string_view part) {
     verifier.add(part);
     write(part);
-    progress.add(part.size());
+    bytes += part.size();
+    if (progress.is_due()) progress.show("received " + size_text(bytes));
     return true;
   };
   request(cache, call);
   if (!verifier.is_intact()) throw Failure(Exit::file, "the backup arrived corrupt");
-  return progress.bytes();
+  return bytes;
 }
 
 }  // namespace

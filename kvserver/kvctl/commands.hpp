@@ -62,7 +62,8 @@ bool is_voter(const boost::json::value& member);
 void replace_voter(Cache& cache, const Arguments& arguments, std::uint64_t old_id,
                    const boost::json::object& successor);
 
-// status.cpp, backup.cpp
+// import.cpp, status.cpp, backup.cpp
+Exit import_keys(Cache& cache, const Arguments& arguments);
 Exit show_status(Cache& cache, const Arguments& arguments);
 Exit back_up(Cache& cache, const Arguments& arguments);
 

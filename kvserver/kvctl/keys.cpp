@@ -3,11 +3,11 @@
 
 #include <charconv>
 #include <cstdio>
-#include <cstring>
-#include <memory>
 
 #include "kvserver/input/not_found.hpp"
 #include "kvserver/kvctl/commands.hpp"
+#include "kvserver/kvctl/input.hpp"
+#include "kvserver/kvctl/listed_key.hpp"
 
 namespace kvctl {
 namespace {
@@ -48,26 +48,13 @@ bool delete_key(Cache& cache, const Arguments& arguments) try {
   return false;
 }
 
-Failure unreadable_input() {
-  return {Exit::file, std::string("cannot read the input: ") + std::strerror(errno)};
-}
-
 std::string read_input(std::FILE* input) {
-  constexpr std::size_t bytes_max = std::size_t{4} << 20;  // The cap on kvserver --max-value.
   if (::isatty(::fileno(input)) != 0) print_note("Type the value, and then Ctrl-D.");
-  std::string value(bytes_max + 1, '\0');
+  std::string value(value_bytes_max + 1, '\0');
   value.resize(std::fread(value.data(), 1, value.size(), input));
   if (std::ferror(input) != 0) throw unreadable_input();
-  if (value.size() > bytes_max) throw Failure(Exit::refused, "no value may exceed 4 MiB");
+  if (value.size() > value_bytes_max) throw Failure(Exit::refused, "no value may exceed 4 MiB");
   return value;
-}
-
-std::string read_file(const std::string& name) {
-  const auto close = [](std::FILE* file) { std::fclose(file); };
-  // NOLINTNEXTLINE(clang-analyzer-unix.Stream): the unique_ptr closes the file.
-  const std::unique_ptr<std::FILE, decltype(close)> file(std::fopen(name.c_str(), "rb"), close);
-  if (!file) throw unreadable_input();
-  return read_input(file.get());
 }
 
 // Returns the value from the arguments, from stdin or from --from. With --from, empty input is
@@ -76,25 +63,12 @@ std::string value_in(const Arguments& arguments) {
   const bool has_value = arguments.words.size() > 1;
   if (!arguments.has("from")) return has_value ? arguments.words[1] : read_input(stdin);
   if (has_value) throw Failure(Exit::usage, "give either VALUE or --from");
-  const std::string file = arguments.text("from");
-  std::string value = file == "-" ? read_input(stdin) : read_file(file);
+  std::string value = read_input(open_input(arguments.text("from")).get());
   if (value.empty()) {
     throw Failure(Exit::file,
                   "the input is empty, so the key is unchanged; put KEY '' writes an empty value");
   }
   return value;
-}
-
-// Converts an entry to JSON. `has_value` is false for a keys-only listing, which has no values or
-// indexes.
-boost::json::object entry_object(const Cache::Entry& entry, bool has_value) {
-  boost::json::object object;
-  add_bytes(object, "key", entry.key);
-  if (has_value) {
-    add_bytes(object, "value", entry.value);
-    object["index"] = entry.index;
-  }
-  return object;
 }
 
 // Sends a request for a key that must exist.
@@ -124,10 +98,26 @@ std::uint64_t header_number(const Cache::Response& response, const std::string& 
 }
 
 boost::json::object entry_with_ttl(const std::string& key, const Cache::Response& response) {
-  boost::json::object object =
-      entry_object({key, response.body(), header_number(response, "ETag")}, true);
+  boost::json::object object;
+  add_bytes(object, "key", key);
+  add_bytes(object, "value", response.body());
+  object["index"] = header_number(response, "ETag");
   if (!response["X-KV-TTL"].empty()) object["ttl"] = header_number(response, "X-KV-TTL");
   return object;
+}
+
+// Reads the pages itself, because the client's entries have neither a ttl nor a size.
+Exit list_as_json(Cache& cache, const Arguments& arguments) {
+  const std::string query = "prefix=" + Cache::percent_encode(prefix_in(arguments)) +
+                            (arguments.has("keys") ? "&sizes=true&" : "&") + query_of(arguments);
+  for (std::string after;;) {
+    const boost::json::object page = document(cache, {Cache::Verb::get, "/v1/kv", query + after});
+    for (const boost::json::value& item : page.at("items").as_array()) {
+      print_json(listed_line(item.as_object()));
+    }
+    if (!page.contains("next")) return Exit::success;
+    after = "&after=" + std::string(page.at("next").as_string());
+  }
 }
 
 }  // namespace
@@ -195,11 +185,11 @@ Exit touch_key(Cache& cache, const Arguments& arguments) {
 
 Exit list_keys(Cache& cache, const Arguments& arguments) {
   constexpr std::size_t table_bytes_max = std::size_t{1} << 20;  // Bounds the memory of long lists.
-  const bool is_table = !arguments.has("json") && !arguments.has("keys");
+  if (arguments.has("json")) return list_as_json(cache, arguments);
+  const bool is_table = !arguments.has("keys");
   std::vector<Row> rows{{"KEY", "INDEX", "VALUE"}};
   std::size_t bytes = 0;
   const auto show = [&](const Cache::Entry& entry) {
-    if (arguments.has("json")) return print_json(entry_object(entry, !arguments.has("keys")));
     if (!is_table) return print(escaped(entry.key) + "\n");
     rows.push_back({entry.key, std::to_string(entry.index), entry.value});
     bytes += entry.key.size() + entry.value.size();

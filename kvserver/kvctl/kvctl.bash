@@ -15,7 +15,7 @@ _kvctl() {
   done
   if [[ $word == -* ]]; then
     names=$("$1" "${command[@]}" --help | sed -n 's/^  \(--[a-z-]*\).*/\1/p')
-  elif [[ $before =~ ^--(ca|cert|key|token-file)$ || ${command[*]} == backup ||
+  elif [[ $before =~ ^--(ca|cert|key|token-file)$ || ${command[*]} =~ ^(backup|import)$ ||
     "${command[*]} $before" == "put --from" ]]; then
     compopt -o filenames 2>/dev/null
     mapfile -t COMPREPLY < <(compgen -f -- "$word")

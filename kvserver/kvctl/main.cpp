@@ -48,6 +48,7 @@ std::vector<Command> all_commands() {
       {"incr", "KEY [BY]", "add to a number and print the sum", increment_key, {ttl}},
       {"touch", "KEY TTL", "set a key's time to live", touch_key},
       {"list", "[PREFIX]", "print keys and values", list_keys, {keys, stale}},
+      {"import", "[FILE]", "write the keys that list --json has printed", import_keys},
       {"watch", "[PREFIX]", "print changes as they happen", watch_keys, {from, count, keys}},
       {"status", "", "say whether the cluster is healthy", show_status, {wait}},
       {"members", "", "list the members", list_members},

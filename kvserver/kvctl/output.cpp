@@ -111,6 +111,7 @@ void print_value(const std::string& bytes) {
 void print_json(const boost::json::value& value) {
   const std::string json = boost::json::serialize(value);
   std::string text;
+  text.reserve(json.size() + 1);  // The line of one value can have 24 MiB.
   for (std::string_view rest = json; !rest.empty();) {
     const Character character = take_character(rest);
     if (character.code && is_control(*character.code)) {
@@ -119,7 +120,7 @@ void print_json(const boost::json::value& value) {
       text += character.bytes;
     }
   }
-  print(text + "\n");
+  print(text.append("\n"));
 }
 
 void print_table(std::vector<Row> rows) {
@@ -153,6 +154,13 @@ ProgressLine::~ProgressLine() {
 
 void ProgressLine::show(std::string_view text) const {
   if (is_shown_) std::fprintf(stderr, "\r\033[K%s", escaped(text).c_str());
+}
+
+bool ProgressLine::is_due() {
+  const auto now = std::chrono::steady_clock::now();
+  if (now < due_) return false;
+  due_ = now + std::chrono::milliseconds(200);
+  return true;
 }
 
 }  // namespace kvctl

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <boost/json/object.hpp>
+#include <chrono>
 #include <cstdint>
 #include <string>
 #include <string_view>
@@ -39,9 +40,12 @@ class ProgressLine {
   ~ProgressLine();
 
   void show(std::string_view text) const;
+  // Returns true at most five times a second, for a caller whose text changes more often.
+  bool is_due();
 
  private:
   bool is_shown_;
+  std::chrono::steady_clock::time_point due_;
 };
 
 }  // namespace kvctl

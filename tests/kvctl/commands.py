@@ -165,7 +165,10 @@ def lists_have_all_keys(kvctl: Kvctl, cluster: Cluster) -> None:
           f"few/\\xfflong  {second:<5}  \\xfe"])
     same(kvctl.json("list few/")[1], {"key_base64": base64.b64encode(b"few/\xfflong").decode(),
                                       "value_base64": "/g==", "index": second})
-    same(kvctl.json("list few/ --keys")[0], {"key": "few/ä"})
+    short = kvctl.json("list few/ --keys")[0]
+    expect(short.pop("size") > len("two words"), "the size is less than the value's")
+    same(short, {"key": "few/ä"})
+    same(kvctl("import", data=kvctl("list few/ --json")), b"2\n")
     keys = [f"many/{number:02}" for number in range(12)]
     for key in keys:
         kvctl("put", key, data=b"v" * 200_000)  # A page has about 1 MiB.
@@ -393,7 +396,7 @@ def bash_completes_commands_options_and_files(kvctl: Kvctl, cluster: Cluster) ->
                           ("members re", "remove replace"), ("members add --l", "--learner"),
                           ("put --t", "--ttl --token-file --timeout"), ("backup tok", "tokens"),
                           ("get --ca = node.p", "node.pem"), ("put members a", ""),
-                          ("put a --from tok", "tokens")]:
+                          ("put a --from tok", "tokens"), ("import tok", "tokens")]:
         words = [ROOT / "kvserver/kvctl/kvctl.bash", kvctl.program, *line.split()]
         printed = subprocess.check_output(["bash", "-c", script, *words], cwd=kvctl.folder)
         same((line, printed.decode()), (line, offered + "\n"))

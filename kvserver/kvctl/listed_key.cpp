@@ -1,0 +1,91 @@
+#include "kvserver/kvctl/listed_key.hpp"
+
+#include <algorithm>
+#include <array>
+#include <boost/beast/core/detail/base64.hpp>
+#include <boost/json/parse.hpp>
+
+#include "kvserver/kvctl/failure.hpp"
+
+namespace kvctl {
+namespace {
+
+constexpr std::array<std::string_view, 7> listed_fields{
+    "key", "key_base64", "value", "value_base64", "index", "size", "ttl"};
+
+// A null counts as absent, since tools such as jq write it for a missing field.
+const boost::json::value* given_field(const boost::json::object& line, std::string_view name) {
+  const boost::json::value* const value = line.if_contains(name);
+  return value != nullptr && !value->is_null() ? value : nullptr;
+}
+
+std::string decode_base64(std::string_view text, const std::string& name) {
+  const std::string_view digits = text.substr(0, text.find_last_not_of('=') + 1);
+  std::string bytes(digits.size(), '\0');
+  const auto [written, read] =
+      boost::beast::detail::base64::decode(bytes.data(), digits.data(), digits.size());
+  if (read != digits.size() || read % 4 == 1) throw Failure(Exit::file, name + " is not Base64");
+  bytes.resize(written);
+  return bytes;
+}
+
+// Reads what add_bytes() writes.
+std::optional<std::string> listed_bytes(const boost::json::object& line, const std::string& name) {
+  const std::string encoded_name = name + "_base64";
+  const boost::json::value* const plain = given_field(line, name);
+  const boost::json::value* const encoded = given_field(line, encoded_name);
+  if (plain == nullptr && encoded == nullptr) return std::nullopt;
+  if (plain != nullptr && encoded != nullptr) {
+    throw Failure(Exit::file, "give either " + name + " or " + encoded_name);
+  }
+  const boost::json::string* const text = (plain != nullptr ? plain : encoded)->if_string();
+  if (text == nullptr) throw Failure(Exit::file, "the " + name + " must be a string");
+  const std::string_view bytes(text->data(), text->size());
+  return plain != nullptr ? std::string(bytes) : decode_base64(bytes, encoded_name);
+}
+
+std::optional<std::chrono::milliseconds> listed_ttl(const boost::json::object& line) {
+  // The server refuses more, but a node whose clock lags may list a little more.
+  constexpr double seconds_max = 100.0 * 365 * 86'400;
+  const boost::json::value* const ttl = given_field(line, "ttl");
+  if (ttl == nullptr) return std::nullopt;
+  if (!ttl->is_number()) throw Failure(Exit::file, "ttl must be a number of seconds");
+  const std::chrono::duration<double> left(std::clamp(ttl->to_number<double>(), 0.0, seconds_max));
+  return std::chrono::ceil<std::chrono::milliseconds>(left);
+}
+
+}  // namespace
+
+boost::json::object listed_line(const boost::json::object& item) {
+  boost::json::object line;
+  for (const std::string_view name : listed_fields) {
+    const boost::json::value* const value =
+        given_field(item, name == "index" ? "change_index" : name);
+    if (value != nullptr) line[name] = *value;
+  }
+  return line;
+}
+
+ListedKey parse_listed_line(std::string_view line) {
+  boost::json::parse_options flat;
+  flat.max_depth = 1;
+  boost::system::error_code error;
+  const boost::json::value parsed = boost::json::parse(line, error, {}, flat);
+  const boost::json::object* const object = parsed.if_object();
+  if (object == nullptr) {
+    throw Failure(Exit::file, "expected one JSON object in UTF-8, as list --json prints it");
+  }
+  // Ignoring a misspelt ttl would make the key permanent.
+  for (const auto& each : *object) {
+    if (std::ranges::count(listed_fields, std::string_view(each.key())) == 0) {
+      throw Failure(Exit::file, "there is a field that list --json does not print");
+    }
+  }
+  auto key = listed_bytes(*object, "key");
+  if (!key || key->empty()) throw Failure(Exit::file, "the key is missing or empty");
+  auto value = listed_bytes(*object, "value");
+  if (!value) throw Failure(Exit::file, "the value is missing, as in a list made with --keys");
+  return {std::move(*key), std::move(*value), listed_ttl(*object)};
+}
+
+}  // namespace kvctl

@@ -1,0 +1,138 @@
+#!/usr/bin/env python3
+"""copying.py KVSERVER KVCTL [CASE...]: moves keys between two clusters with list and import."""
+import json
+import os
+import pathlib
+import subprocess
+import sys
+
+from kvctl import Kvctl, fake_node, same
+from rig.checks import PATIENCE, expect, run_cases
+from rig.cluster import Cluster
+from rig.node import path_of
+from rig.process import scratch
+
+MANUAL = pathlib.Path(__file__).resolve().parents[2] / "docs/server"
+IMPORT = f"import --timeout={PATIENCE}"
+VALUE_MAX, TTL_MAX = 4 << 20, 100 * 365 * 86400
+
+
+def line(key, value="v", **more):
+    return json.dumps({"key": key, "value": value, **more}).encode() + b"\n"
+
+
+def lines(prefix, count, value="v"):
+    return b"".join(line(f"{prefix}{number:04}", value) for number in range(count))
+
+
+def stored(kvctl, prefix):
+    return {each["key"]: each["value"] for each in kvctl.json("list", prefix)}
+
+
+def run_manual(kvctl, page, start):
+    text = (MANUAL / page).read_text()
+    command = text[text.index(start):].partition("```")[0]
+    command = command.replace("10.0.0.1:6001", kvctl.source.http)
+    command = command.replace("10.0.1.1:6001", kvctl.target.http)
+    patient = f'kvctl() {{ "$0" "$@" --timeout={PATIENCE}; }}; set -o pipefail; '
+    return subprocess.check_output(["bash", "-c", patient + command, kvctl.program],
+                                   env=kvctl.variables, timeout=PATIENCE)
+
+
+def the_manual_names_the_largest_keys(kvctl):
+    kvctl(IMPORT, data=b"".join(line(f'a "ttl": "size":{n}', "v" * 100 * n) +
+                                line(f"b:{n}", "v" * 100 * n, ttl=3600) for n in range(12)))
+    shown = run_manual(kvctl, "operations.md", "kvctl list --keys").decode().splitlines()
+    same([(row.split()[0], json.loads(row.split(" ", 2)[2])["key"]) for row in shown],
+         [(kind, f"{name}:{n}") for kind, name in (("expiring", "b"),
+                                                   ("permanent", 'a "ttl": "size"'))
+          for n in range(11, 1, -1)])
+    same(sum(each["size"] for each in kvctl.json("list --keys")), kvctl.target.status()["bytes"])
+
+
+def a_prefix_arrives_equal(kvctl):
+    keys = {b"shop/\xff\0": (bytes(range(256)), 7200), b"shop/empty": (b"", 0),
+            "shop/K\u00f6ln\n/../\u202e".encode(): (b"\r\n\x7f", TTL_MAX),
+            b"shop/controls": (b"\1" * VALUE_MAX, 0),
+            b"shop/".ljust(4096, b"\xfe"): (os.urandom(VALUE_MAX), 7200)}
+    for key, (value, ttl) in keys.items():
+        same(kvctl.source.ask("PUT", f"{path_of(key)}?ttl={ttl}&timeout=1m", value).status, 201)
+    kvctl(f"{IMPORT} --urls={kvctl.source.http}", data=lines("shop/n", 1100) + line("other"))
+    same(run_manual(kvctl, "kvctl.md", "kvctl list shop/"), b"1105\n")
+    for key, (value, ttl) in keys.items():
+        reply = kvctl.target.ask("GET", path_of(key))
+        expect(reply.body == value, f"{key!r:.50} has another value")
+        left = int(reply.headers.get("X-KV-TTL", 0))
+        expect(ttl - 600 < left <= ttl + 1, f"{key!r:.50} has the ttl {left} instead of {ttl}")
+    same(stored(kvctl, "shop/n"), {f"shop/n{number:04}": "v" for number in range(1100)})
+    same(kvctl("delete shop/ --prefix"), b"1105\n")
+
+
+def an_edited_file_is_read_and_can_be_read_again(kvctl):
+    text = (b"\xef\xbb\xbf" + line("edit/a", "1") + b"\n \t\n" + line("edit/b", ttl=None) +
+            line("edit/a", "2").strip())
+    (kvctl.folder / "edited").write_bytes(text.replace(b"\n", b"\r\n"))
+    same([kvctl("import edited"), kvctl("import -", data=text), kvctl.json("import edited")],
+         [b"3\n", b"3\n", [{"imported": 3, "expired": 0}]])
+    same([stored(kvctl, "edit/"), kvctl("import")], [{"edit/a": "2", "edit/b": "v"}, b"0\n"])
+    shown = kvctl.on_terminal("import edited")
+    expect(shown.startswith(b"\r\x1b[K2 keys written") and shown.endswith(b"\r\x1b[K3\n"), shown)
+
+
+def an_expired_key_never_becomes_permanent(kvctl):
+    data = b"".join(line(f"late/{ttl}", ttl=ttl) for ttl in (0, -1, -0.0, 1e-9))
+    code, output, errors = kvctl.run("import --json", data=data)
+    same((code, json.loads(output), b"skipped" in errors), (0, {"imported": 1, "expired": 3}, True))
+    same([each for each in kvctl.json("list late/") if each.get("ttl") != 1], [])
+
+
+def a_bad_line_stops_the_import_after_the_lines_before_it(kvctl):
+    kvctl("put bad/kept old")
+    for number, (words, bad) in enumerate([
+            ("the value is missing", kvctl("list bad/kept --keys --json")),
+            ("the value is missing", line("bad/kept", None)), ("the key is missing", line("")),
+            ("the value must be a string", line("bad/kept", 5)),
+            ("give either", line("bad/kept", value_base64="")),
+            *(("value_base64 is not Base64", line("bad/kept", None, value_base64=text))
+              for text in ("ab!d", "abcde", "YQ==YQ==", "\u00e4")),
+            ("ttl must be", line("bad/kept", ttl="0")), ("there is a field", line("a", tll=5)),
+            *(("expected one JSON object", text + b"\n") for text in (
+                b'{"key":"bad/kept","value":"cu', b"[]", line("a").strip() + b"\0",
+                line("a").decode().encode("utf-16")))]):
+        kvctl.fails(9, f"stopped at line 3, with 1 key written: {words}", "import",
+                    data=line("bad/before", str(number)) + b"\n" + bad + line("bad/after"))
+        same(stored(kvctl, "bad/"), {"bad/before": str(number), "bad/kept": "old"})
+    for words, file in (("No such file", "absent"), ("a directory", "."), ("long", "/dev/zero")):
+        kvctl.fails(9, words, "import", file)
+
+
+def a_failed_write_names_its_line(kvctl):
+    kvctl.fails(7, "line 132, with 130 keys written", IMPORT,
+                data=lines("long/", 130) + b"\n" + line("k" * 4097) + line("long/after"))
+    same(len(stored(kvctl, "long/")), 130)
+    with fake_node(b"") as flags:
+        kvctl.fails(5, "line 1, with 0 keys written", f"import {flags}", data=lines("lost/", 2))
+    code, _, errors = kvctl.run(IMPORT, data=lines("full/", 150, "v" * 100_000))
+    count = len(kvctl.json("list full/ --keys"))
+    expect(code != 0 and b"line %d, with %d keys written" % (count + 1, count) in errors
+           and b"memory_full" in errors, errors)
+
+
+# The first case needs an empty target, and the last one fills it.
+CASES = [the_manual_names_the_largest_keys, a_prefix_arrives_equal,
+         an_edited_file_is_read_and_can_be_read_again, an_expired_key_never_becomes_permanent,
+         a_bad_line_stops_the_import_after_the_lines_before_it, a_failed_write_names_its_line]
+
+
+def main(server, program, *only):
+    flags = ["--max-value=4MiB", "--max-data=10MiB", "--default-ttl=1h"]
+    with scratch() as folder, Cluster(server, folder, flags, size=2) as pair:
+        kvctl = Kvctl(program, folder)
+        kvctl.source, kvctl.target = (node.start("--bootstrap") for node in pair.nodes)
+        kvctl.variables["KV_URLS"] = kvctl.target.http
+        pair.wait_ready()
+        return run_cases(CASES, kvctl, only)
+
+
+if __name__ == "__main__":
+    sys.exit(main(*sys.argv[1:]) if len(sys.argv) > 2 else __doc__)
