@@ -230,6 +230,29 @@ def a_near_cache_reads_side_by_side(node: Node) -> None:
         same([is_fresh, held.result(), near.get("side/held")], [True, b"old", b"new"])
 
 
+def the_manual_serves_the_old_value_while_one_caller_recomputes(node: Node) -> None:
+    cache = Cache(node.http, patience=PATIENCE)
+    page, recipe = (HERE.parents[1] / "docs/server/recipes.md").read_text(), {"cache": cache}
+    exec(page[page.index("def serve_stale"):].partition("```")[0], recipe)
+
+    def serve(key, compute=mock.Mock(side_effect=Wrong("a second caller computes"))):
+        return recipe["serve_stale"](cache, key, compute, fresh=3600, stale=600)
+
+    def compute_while_others_read():
+        same([serve("stale/due") for _ in range(3)], [b"old"] * 3)
+        return b"new"
+
+    for key in ("stale/due", "stale/failing", "stale/raced"):
+        same([serve(key, lambda: b"old"), serve(key)], [b"old"] * 2)
+        cache.touch(key, 599)  # The fresh time passes.
+    same([serve("stale/due", compute_while_others_read), serve("stale/due")], [b"new"] * 2)
+    expect(cache.ttl("stale/due") > 3600, "the new value is not fresh")
+    raised(ZeroDivisionError, serve, "stale/failing", lambda: 1 / 0)
+    same(serve("stale/failing"), b"old")
+    serve("stale/raced", lambda: cache.set("stale/raced", "newer") or b"new")
+    same(serve("stale/raced"), b"newer")
+
+
 def a_lock_can_be_tried_renewed_and_lost(node: Node) -> None:
     cache = Cache(node.http, patience=PATIENCE)
     lock, rival = Lock(cache, "tried", timedelta(hours=1)), Lock(cache, "tried", 3600)
@@ -595,6 +618,7 @@ CASES = [
     a_near_cache_survives_a_broken_event,
     recipes_work_with_a_token_for_one_prefix,
     a_near_cache_reads_side_by_side,
+    the_manual_serves_the_old_value_while_one_caller_recomputes,
     a_lock_can_be_tried_renewed_and_lost,
     threads_share_a_lock_or_hand_it_over,
     a_helper_never_acts_on_the_lock_of_a_later_holder,
