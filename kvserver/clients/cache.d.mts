@@ -19,6 +19,8 @@ export interface Settings {
   patience?: number;
   /** How many seconds a node may take for one attempt; 2 by default. */
   timeout?: number;
+  /** Lets concurrent calls of `set`, `delete` and `remove` share a request; off by default. */
+  batchWrites?: boolean;
 }
 
 export interface Options { signal?: AbortSignal }

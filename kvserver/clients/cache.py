@@ -2,6 +2,7 @@
 from __future__ import annotations
 
 import base64
+import binascii
 import collections
 import concurrent.futures
 import contextlib
@@ -40,6 +41,7 @@ _SLOW_SECONDS = 60  # After a slow attempt, all attempts get the full timeout fo
 _CONNECT_TIMEOUT = 3  # The default of Cache.connect.
 _X509_V_FLAG_PARTIAL_CHAIN = 0x80000  # The module ssl names it only from Python 3.10 on.
 _PLAIN_PATH = re.compile(r"[\w.~/:-]*", re.ASCII)  # Of these, `quote` changes only the colon.
+_UNRESERVED = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789_.~-"
 _USUAL_REPLY = re.compile(rb"HTTP/1\.1 (20[014]|404|412) .*\n(?=Server: kvserver\r\n"
                           rb"(?:(?:\w.*\n)*?Content-Length: (\d+)\r\n)?)")
 
@@ -140,9 +142,10 @@ def _key_text(key: Key) -> str:
 
 
 def _field(document: Mapping[str, Any], name: str) -> bytes | None:
-    if name + "_base64" in document:
-        return base64.b64decode(document[name + "_base64"])
-    return as_bytes(document[name]) if name in document else None
+    if name in document:
+        return str.encode(document[name])
+    encoded = document.get(name + "_base64")
+    return None if encoded is None else binascii.a2b_base64(encoded)
 
 
 def _change_index(response: Response) -> int:
@@ -175,12 +178,34 @@ def _for_server(value: object) -> object:
     return _duration_text(value.total_seconds())
 
 
-def _query_parts(keys: Iterable[bytes]) -> Iterator[list[bytes]]:
+def _query_text(parameters: Mapping[str, Any]) -> str:
+    """Equals `urlencode`, but quotes the keys of a `get_many` together, which is much faster."""
+    keys = parameters.get("key")
+    if len(parameters) == 1 and type(keys) is list and set(map(type, keys)) == {bytes}:
+        reserved = set(b"".join(keys).translate(None, _UNRESERVED))
+        if reserved.isdisjoint(b"%&= "):  # The query itself uses three, and a space becomes "+".
+            query = b"key=" + b"&key=".join(keys)
+            for byte in reserved:
+                query = query.replace(b"%c" % byte, b"%%%02X" % byte)
+            return query.decode()
+    return urlencode(parameters, doseq=True)
+
+
+def _query_size(*keys: bytes) -> int:
+    """The bytes that these keys take in a query. Quoting turns a reserved byte into three."""
+    text = b"".join(keys)
+    return len("&key=") * len(keys) + len(text) + 2 * len(text.translate(None, _UNRESERVED))
+
+
+def _query_parts(keys: list[bytes]) -> Iterator[list[bytes]]:
     """Splits the keys into lists that each fit into one query."""
+    if 0 < len(keys) <= _QUERY_KEYS_MAX and _query_size(*keys) <= _QUERY_BYTES_MAX:
+        yield keys
+        return
     part: list[bytes] = []
     size = 0
     for key in keys:
-        length = len("&key=") + len(quote(key, safe=""))
+        length = _query_size(key)
         if part and (len(part) == _QUERY_KEYS_MAX or size + length > _QUERY_BYTES_MAX):
             yield part
             part, size = [], 0
@@ -774,7 +799,7 @@ class Cache:
             query.pop("timeout", None)
         call = self._plan(method, path, query, headers, len(content))
         path = path.replace(":", "%3A") if _PLAIN_PATH.fullmatch(path) else quote(_key_bytes(path))
-        target = f"/v1/{path}?{urlencode(query, doseq=True) if query else ''}"
+        target = f"/v1/{path}?{_query_text(query) if query else ''}"
         if needs_timeout:
             target += "&timeout=" if query else "timeout="
         is_named = call.is_write and call.may_repeat
@@ -1074,7 +1099,7 @@ class Cache:
         return {"Authorization": bearer, **self.headers}
 
 
-_OWN_CONNECT, _OWN_SET = Cache.connect, Cache.set
+_OWN_CONNECT, _OWN_GET, _OWN_SEND, _OWN_SET = Cache.connect, Cache.get, Cache.send, Cache.set
 
 
 class _Stream:
@@ -1241,6 +1266,27 @@ class _Fill:
     begun: float = -math.inf  # When the turn that got the value began.
 
 
+class _Read(NamedTuple):
+    """A `get` that waits for a shared request."""
+    key: bytes
+    future: Any  # Of asyncio. Its result is [value], or [] if the caller must read the key alone.
+
+
+def _settle_reads(reads: Sequence[_Read], request: Any = None) -> None:
+    """Passes on the result of the finished request. Without one, each key is read alone."""
+    error = request and request.exception()
+    # Any other error may be due to one key, which must not fail the other reads.
+    is_outage = isinstance(error, CacheError) and error.status in (0, 502, *RETRYABLE)
+    values = request.result() if request and not error else []
+    for at, (_, future) in enumerate(reads):
+        if future.cancelled():
+            continue
+        if is_outage:
+            future.set_exception(error)
+        else:
+            future.set_result(values[at:at + 1])
+
+
 class _Workers:
     """The threads of an AsyncCache in one process."""
 
@@ -1248,6 +1294,7 @@ class _Workers:
         self.pid = os.getpid()
         self.threads = concurrent.futures.ThreadPoolExecutor(_CALLS_MAX, "kvserver")
         self.calls: set[object] = set()  # Those that run or wait.
+        self.reads: dict[object, list[_Read]] = {}  # For each event loop, those of its turn.
         self.fills: weakref.WeakValueDictionary[object, _Fill] = weakref.WeakValueDictionary()
 
 
@@ -1257,8 +1304,12 @@ class AsyncCache:
     A cancelled call is not sent if it still waits for a thread, and otherwise runs to its end.
     """
 
-    def __init__(self, *nodes: str | Sequence[str], **settings: Any) -> None:
-        self.cache = Cache(*nodes, **settings)
+    def __init__(self, *nodes: str | Sequence[str], batch_reads: bool = False,
+                 **settings: Any) -> None:
+        """With `batch_reads`, concurrent `get` calls share a request, which suits small values."""
+        if batch_reads not in (True, False):
+            raise ValueError("batch_reads is True or False")
+        self.cache, self._batch_reads = Cache(*nodes, **settings), batch_reads
         self._own_workers = _Workers()
 
     async def __aenter__(self: T) -> T:
@@ -1271,7 +1322,8 @@ class AsyncCache:
         self.cache.close()
 
     async def get(self, key: Key) -> bytes | None:
-        return await self._run(lambda: self.cache.get(key))
+        values = await self._share(_key_bytes(key)) if self._may_share() else []
+        return values[0] if values else await self._run(lambda: self.cache.get(key))
 
     async def get_many(self, keys: Iterable[Key]) -> List[bytes | None]:
         return await self._run(lambda: self.cache.get_many(keys))
@@ -1347,7 +1399,41 @@ class AsyncCache:
             return await _result_of(_in_own_thread(request))
         return await self._run(request)
 
+    def _may_share(self) -> bool:
+        """An override of `get` or `send` must see each call."""
+        return (self._batch_reads and getattr(self.cache.get, "__func__", None) is _OWN_GET
+                and getattr(self.cache.send, "__func__", None) is _OWN_SEND)
+
+    def _share(self, key: bytes) -> Awaitable[List[bytes | None]]:
+        """A read joins only a request that is not sent yet, so it sees all earlier writes."""
+        import asyncio
+        loop, reads = asyncio.get_running_loop(), self._workers().reads
+        if loop not in reads:
+            reads[loop] = []
+            loop.call_soon(lambda: self._send_reads(reads.pop(loop)))
+        future = loop.create_future()
+        reads[loop].append(_Read(key, future))
+        return future
+
+    def _send_reads(self, reads: List[_Read]) -> None:
+        import asyncio
+        unsent = collections.deque(read for read in reads if not read.future.cancelled())
+        for keys in _query_parts([read.key for read in unsent]):
+            settle = functools.partial(_settle_reads, [unsent.popleft() for _ in keys])
+            if len(keys) == 1:
+                settle()
+                continue
+            try:
+                request = self._submit(functools.partial(self.cache._get_part, keys))
+            except RuntimeError:  # No thread can start. Raised here, it would reach no caller.
+                settle()
+            else:
+                asyncio.wrap_future(request).add_done_callback(settle)
+
     async def _run(self, call: Callable[[], T]) -> T:
+        return await _result_of(self._submit(call))
+
+    def _submit(self, call: Callable[[], T]) -> concurrent.futures.Future[T]:
         workers, made = self._workers(), time.monotonic()
         must_wait = len(workers.calls) >= _CALLS_MAX
 
@@ -1359,7 +1445,7 @@ class AsyncCache:
         future = workers.threads.submit(run)
         workers.calls.add(future)
         future.add_done_callback(workers.calls.discard)
-        return await _result_of(future)
+        return future
 
     def _workers(self) -> _Workers:
         if self._own_workers.pid != os.getpid():  # A fork copies no threads.

@@ -237,8 +237,10 @@ export default class Store extends EventEmitter {
       await this.cache.set(key, value, ttl);
     } catch (error) {
       if (isTooLargeOrFull(error)) await this.cache.delete(key);  // The old value is now stale.
-      if (error.code === "memory_full") {
-        error.detail += "; keys without a ttl need the option evictable to be evicted";
+      const advice = "; keys without a ttl need the option evictable to be evicted";
+      // The writes of one batch may share their error.
+      if (error.code === "memory_full" && !error.detail.endsWith(advice)) {
+        error.detail += advice;
         error.message = JSON.stringify({ ...JSON.parse(error.message), detail: error.detail });
       }
       throw error;

@@ -11,6 +11,8 @@ raft_register(clients.languages
 raft_register(clients.conformance
   COMMAND ${python} -B ${CMAKE_CURRENT_SOURCE_DIR}/conformance.py $<TARGET_FILE:kvserver>
           cpp=$<TARGET_FILE:clients_driver> --kvctl $<TARGET_FILE:kvctl>)
+raft_register(clients.batching
+  COMMAND ${python} -B ${CMAKE_CURRENT_SOURCE_DIR}/batching.py $<TARGET_FILE:kvserver>)
 raft_register(clients.properties
   COMMAND ${python} -B ${CMAKE_CURRENT_SOURCE_DIR}/properties.py $<TARGET_FILE:kvserver>)
 raft_register(clients.frameworks

@@ -34,7 +34,8 @@ from rig.tls import tls_flags
 
 HERE = pathlib.Path(__file__).resolve().parent
 DRIVERS = {"python": [sys.executable, "-B", HERE / "driver.py"],
-           "javascript": ["node", HERE / "driver.mjs"], "shell": ["bash", HERE / "driver.sh"]}
+           "javascript": ["node", HERE / "driver.mjs"], "shell": ["bash", HERE / "driver.sh"],
+           "javascript-batching": ["node", HERE / "driver.mjs", "--batch-writes"]}
 ODD_KEYS = [b"a b+c", b"?#%&=;", b"%41", b"a//b/", b"./../x/..", "Köln/€".encode(), b"{a,b}[1-2]",
             b"\"'\\\n\t", b"\xff\xfe\x00", b"k" * 4000]
 
@@ -279,7 +280,7 @@ def an_intermediate_ca_is_trusted(client: Client) -> None:
     tls.load_cert_chain(folder / "node.pem", folder / "node.key")
     with Front(client.node, tls=tls) as front:
         # Node.js 18 cannot end a chain at an intermediate CA.
-        for name in ["both.pem"] + ["ca.pem"] * (client.name != "javascript"):
+        for name in ["both.pem"] + ["ca.pem"] * ("javascript" not in client.name):
             same([client.open(front.url, ca=f"{folder}/{name}"), client("get", b"key")],
                  [[], [None]])
 
@@ -434,13 +435,17 @@ def dying_leaders(cluster: Cluster) -> Iterator[None]:
 
 
 def acknowledged_increments_equal_the_counter(client: Client) -> None:
-    counts = client.cluster.counts
+    counts, keys = client.cluster.counts, [b"a", b"b", b"c"] * client.has("sets")
     try:
         while not client.cluster.has_calmed:
             same(client("incr", b"n", 1, None), [counts[client.name] + 1])
+            if keys:
+                same(client.ask("sets", *(client.prefix + key for key in keys)), [])
             counts[client.name] += 1
             time.sleep(0.02)
         same(int(client.stored(b"n").body), counts[client.name])
+        for key in keys:
+            same(int(client.stored(key).headers["X-KV-Version"]), counts[client.name])
     finally:
         del counts[client.name]
 

@@ -2,9 +2,13 @@
 import { createInterface } from "node:readline";
 import { Cache, CacheError } from "../../kvserver/clients/cache.mjs";
 
+const batchWrites = process.argv[2] === "--batch-writes";
+
 function decoded(word) {
-  if (word[0] === ":") return Buffer.from(unescape(word.slice(1)), "latin1");
-  return word === "-" ? undefined : word;
+  if (word[0] !== ":") return word === "-" ? undefined : word;
+  const text = unescape(word.slice(1));
+  // Only a key that is an ASCII string can join a batch.
+  return batchWrites && !/[^\0-\x7f]/.test(text) ? text : Buffer.from(text, "latin1");
 }
 
 function data(value) {
@@ -26,10 +30,11 @@ const calls = {
   async open(patience, ...words) {
     const [urls, ca, cert, key, token, timeout] = words.map((word) => word?.toString());
     const limits = { patience: seconds(patience), timeout: seconds(timeout) };
-    cache = new Cache(...urls?.split(",") ?? [], { ca, cert, key, token, ...limits });
+    cache = new Cache(...urls?.split(",") ?? [], { ca, cert, key, token, batchWrites, ...limits });
   },
   get: async (key) => data(await cache.get(key)),
   set: (key, value, ttl) => cache.set(key, value, ttl),
+  sets: async (...keys) => void await Promise.all(keys.map((key) => cache.set(key))),
   delete: (key) => cache.delete(key),
   incr: (key, by, ttl) => cache.incr(key, { by: BigInt(by), ttl, bigint: true }),
   fill: async (key, value) => data(await cache.fillOnce(

@@ -18,10 +18,10 @@ ADMIN, SHOP = "9d1c5e0b7a3f4862c1d0", "5f1c9a7e3b6d2840a7e9"
 # next call, and one with `sessions` also keeps connections and names. One with `rereading` reads
 # its token file again while it runs.
 LACKS = {"shell": {"cas", "list", "batch", "watch", "many", "remove", "clear", "ttl", "burst",
-                   "sessions"},
-         "kvctl": {"fill", "batch", "many", "ttl", "poll", "burst", "sessions", "memory",
+                   "sets", "sessions"},
+         "kvctl": {"fill", "batch", "many", "ttl", "poll", "burst", "sets", "sessions", "memory",
                    "rereading"},
-         "cpp": {"rereading"}}
+         "cpp": {"sets", "rereading"}, "python": {"sets"}}
 
 
 class Failure(NamedTuple):

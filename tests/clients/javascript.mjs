@@ -2,43 +2,13 @@
 import assert from "node:assert/strict";
 import { getEventListeners, once } from "node:events";
 import { writeFileSync } from "node:fs";
-import http from "node:http";
 import { createServer } from "node:net";
 import { join } from "node:path";
 import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { Cache } from "../../kvserver/clients/cache.mjs";
 import Store from "../../kvserver/clients/keyv.mjs";
-
-const node = process.argv[2];
-const cache = new Cache(node, { patience: 240 });
-
-function times(count, call) {
-  return Array.from({ length: count }, (_, at) => call(at));
-}
-
-// Starts a proxy that records its requests. `hold` may delay or answer one before it is passed on.
-async function proxy(context, hold = () => {}) {
-  const front = { requests: [], connections: 0 };
-  const server = http.createServer(async (request, response) => {
-    front.requests.push(request);
-    await hold(request, response);
-    if (response.writableEnded) return;
-    const { method, headers, url } = request;
-    request.pipe(http.request(`http://${node}${url}`, { method, headers }, (answer) => {
-      answer.pipe(response.writeHead(answer.statusCode, answer.headers));
-    }));
-  });
-  server.on("connection", () => ++front.connections).keepAliveTimeout = 0;
-  await once(server.listen(0, "127.0.0.1"), "listening");
-  context.after(() => {
-    server.close();
-    server.closeAllConnections();
-  });
-  // The long timeout keeps a busy machine from causing retries, which the tests would count.
-  front.cache = new Cache(`127.0.0.1:${server.address().port}`, { patience: 240, timeout: 240 });
-  return front;
-}
+import { cache, node, proxy, times } from "./common.mjs";
 
 test("whatever has bytes or a text of its own is stored", async () => {
   const bytes = new Uint8Array([48, 49, 50, 51]);

@@ -32,6 +32,7 @@ _KEY_BYTES_MAX = 2000  # Percent-encoded, such a key still fits into a proxy's r
 _BATCH_BYTES_MAX = 1 << 20
 _TTL_MAX = 100 * 365 * 86400  # The server refuses more.
 _NO_ROOM = (413, 507)  # The value is too large, or the cluster is full.
+_COUNTER = re.compile(rb"-?\d+")
 _EXPIRED = "expired"  # In place of a time to live.
 
 T = TypeVar("T")
@@ -70,7 +71,7 @@ def _dumps(value: object) -> bytes:
 
 
 def _loads(stored: bytes) -> Any:
-    return int(stored) if re.fullmatch(rb"-?\d+", stored) else pickle.loads(stored)
+    return int(stored) if _COUNTER.fullmatch(stored) else pickle.loads(stored)
 
 
 def _batches(items: Iterable[T], size_of: Callable[[T], int]) -> Iterator[list[T]]:

@@ -20,4 +20,6 @@ test.beforeEach(({ task }) => {
 
 const store = () => new Unhurried({ patience: 240 });
 test.describe("store", () => keyvTestSuite(test, Keyv, store));
+const batching = () => new Unhurried({ patience: 240, batchWrites: true });
+test.describe("store with batchWrites", () => keyvTestSuite(test, Keyv, batching));
 test.describe("iterator", () => keyvIteratorTests(test, Keyv, store));

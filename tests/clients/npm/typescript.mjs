@@ -9,7 +9,7 @@ import { Keyv } from "keyv";
 import { Cache, CacheError, type Settings } from "kvserver-client";
 IMPORT_STORE;
 
-const settings: Settings = { patience: 240, timeout: 5 };
+const settings: Settings = { patience: 240, timeout: 5, batchWrites: true };
 const store: Store = new Store([], { ...settings, prefix: "keyv/typed/" });
 const cache: Cache = store.cache;
 async function main() {
