@@ -1,18 +1,33 @@
-// client_load.mjs CLIENTS|redis NODE set|get|many|large COUNT IN_FLIGHT: one load of clients.py.
-// It prints the microseconds of processor time for one call, or NaN if the client lacks the call.
+// client_load.mjs CLIENTS|redis NODE set|get|many|large WARM_UP COUNT IN_FLIGHT [OPTION]
+// Runs one load of clients.py. It prints the microseconds of processor time for one call, or NaN if
+// the client lacks the call or the option.
 import { createRequire } from "node:module";
 
-const [system, node, call, count, width] = process.argv.slice(2);
-const keys = Array.from({ length: 64 }, (_, at) => `key${at}`);
+const [system, node, call, warmUp, measured, width, option] = process.argv.slice(2);
+const keys = Array.from({ length: 64 }, (_, at) => `user:${1000 + at}`);
 const value = Buffer.alloc(128, "v");
-const pages = Array.from({ length: Number(width) }, (_, at) => `page${at}`);
+const pages = Array.from({ length: Number(width) }, (_, at) => `page:${1000 + at}`);
 const page = Buffer.alloc(100_000, '{"id":1,"name":"Müller"}');
 const isRedis = system === "redis";
 const cache = isRedis ? new (createRequire(import.meta.url)("ioredis"))(`redis://${node}`)
-                      : new (await import(`${system}/cache.mjs`)).Cache(node);
+                      : open(await import(`${system}/cache.mjs`));
 const [get, getMany] = isRedis ? [cache.getBuffer, cache.mgetBuffer] : [cache.get, cache.getMany];
 
-async function run(first) {
+function finish(microseconds) {
+  console.log(String(microseconds));
+  process.exit();
+}
+
+function open({ Cache }) {
+  if (!option) return new Cache(node);
+  try {
+    return new Cache(node, { [option]: true });
+  } catch {
+    return finish(NaN);
+  }
+}
+
+async function run(first, count) {
   for (let at = first; at < count; at += Number(width)) {
     if (call === "set") {
       await cache.set(keys[at % 64], value);
@@ -24,7 +39,7 @@ async function run(first) {
 }
 
 // Each round reads a session, and then all pages at once.
-async function runLarge() {
+async function runLarge(count) {
   for (let at = 0; at < count; at += pages.length) {
     await get.call(cache, keys[0]);
     const found = await Promise.all(pages.map((key) => get.call(cache, key)));
@@ -32,15 +47,15 @@ async function runLarge() {
   }
 }
 
-async function measure() {
+async function measure(count) {
   const before = process.cpuUsage();
-  if (call === "large") await runLarge();
-  else await Promise.all(Array.from({ length: Number(width) }, (_, first) => run(first)));
+  if (call === "large") await runLarge(count);
+  else await Promise.all(Array.from({ length: Number(width) }, (_, first) => run(first, count)));
   const used = process.cpuUsage(before);
   return (used.user + used.system) / count;
 }
 
 if (call === "large") for (const key of pages) await cache.set(key, page);
-// The first pass lets the compiler warm up.
-console.log(String(call === "many" && !getMany ? NaN : await measure().then(measure)));
-process.exit();
+if (call === "many" && !getMany) finish(NaN);
+await measure(warmUp);
+finish(await measure(measured));

@@ -1,37 +1,58 @@
-"""client_load.py CLIENTS|redis NODE set|get|many COUNT: one load of clients.py, on one thread.
+"""client_load.py CLIENTS|redis NODE set|get|many WARM_UP COUNT IN_FLIGHT [OPTION]
 
-It prints the microseconds of processor time for one call, or nan if the client lacks the call.
+Runs one load of clients.py. It prints the microseconds of processor time for one call, or nan if
+the client lacks the call or the option. Only `get` can have several calls in flight.
 """
+import asyncio
 import importlib
 import sys
 import time
+from typing import Any, Callable
 
-KEYS, VALUE = [f"key{number}" for number in range(64)], b"v" * 128
+KEYS, VALUE = [f"user:{1000 + number}" for number in range(64)], b"v" * 128
 
 
-def measure(system: str, node: str, call: str, count: int) -> float:
+def check(value: bytes) -> None:
+    if value != VALUE:
+        raise SystemExit("a read has returned a wrong value")
+
+
+def function_for(system: str, node: str, call: str, is_async: bool, option: str) -> Any:
     if system == "redis":
-        cache = importlib.import_module("redis").from_url(f"redis://{node}")
-        get_many = cache.mget
-    else:
-        sys.path.insert(0, system)
-        cache = importlib.import_module("cache").Cache(node)
-        get_many = getattr(cache, "get_many", None)
-    if call == "many" and not get_many:
+        redis = importlib.import_module("redis.asyncio" if is_async else "redis")
+        return getattr(redis.from_url(f"redis://{node}"), "mget" if call == "many" else call)
+    sys.path.insert(0, system)
+    client = getattr(importlib.import_module("cache"), "AsyncCache" if is_async else "Cache")
+    cache = client(node, **({option: True} if option else {}))
+    return getattr(cache, "get_many" if call == "many" else call)
+
+
+async def run(function: Callable[..., Any], call: str, count: int, width: int) -> None:
+    async def read_from(first: int) -> None:
+        for number in range(first, count, width):
+            check(await function(KEYS[number % 64]))
+
+    if width > 1:
+        await asyncio.gather(*map(read_from, range(width)))
+        return
+    for number in range(count):
+        if call == "set":
+            function(KEYS[number % 64], VALUE)
+        else:
+            check(function(KEYS)[-1] if call == "many" else function(KEYS[number % 64]))
+
+
+async def measure(system: str, node: str, call: str, warm_up: str, count: str, width: str,
+                  option: str = "") -> float:
+    try:
+        function = function_for(system, node, call, int(width) > 1, option)
+    except (AttributeError, TypeError):
         return float("nan")
-
-    def run(calls: int) -> None:
-        for number in range(calls):
-            if call == "set":
-                cache.set(KEYS[number % 64], VALUE)
-            elif (get_many(KEYS)[-1] if call == "many" else cache.get(KEYS[number % 64])) != VALUE:
-                raise SystemExit("a read has returned a wrong value")
-
-    run(64)
+    await run(function, call, int(warm_up), int(width))
     begun = time.process_time()
-    run(count)
-    return 1e6 * (time.process_time() - begun) / count
+    await run(function, call, int(count), int(width))
+    return 1e6 * (time.process_time() - begun) / int(count)
 
 
 if __name__ == "__main__":
-    print(measure(sys.argv[1], sys.argv[2], sys.argv[3], int(sys.argv[4])))
+    print(asyncio.run(measure(*sys.argv[1:])))

@@ -7,7 +7,7 @@ NODE_PATH must lead to ioredis. The systems take turns, and each figure is the m
 client's own microseconds for one call. Values have 128 bytes. The row `large` reads one such value,
 and then several of 100 kB at once. --other adds the clients of another folder, such as that of an
 earlier release. Redis syncs every write, since a client that has waited for a sync needs more
-processor time afterwards.
+processor time afterwards. Python's calls with 64 in flight use asyncio.
 """
 import argparse
 import os
@@ -24,11 +24,14 @@ from rig.process import Process
 HERE = Path(__file__).resolve().parent
 PROGRAMS = {"Python": [sys.executable, "-B", str(HERE / "client_load.py")],
             "JavaScript": ["node", str(HERE / "client_load.mjs")]}
-# The language, the call, how many calls are in flight, and how many are measured.
-LOADS = [("Python", "set", 1, 500), ("Python", "get", 1, 2000), ("Python", "many", 1, 200),
-         ("JavaScript", "set", 64, 1280), ("JavaScript", "get", 1, 1000),
-         ("JavaScript", "get", 64, 6400), ("JavaScript", "many", 1, 200),
-         ("JavaScript", "large", 8, 400)]
+WARM_UP = 6000  # Node.js needs about 4,000 calls until their cost settles.
+# The language, the call, how many calls are in flight, how many are measured, and an option.
+LOADS = [("Python", "set", 1, 500, ""), ("Python", "get", 1, 2000, ""),
+         ("Python", "many", 1, 500, ""), ("Python", "get", 64, 6400, ""),
+         ("Python", "get", 64, 6400, "batch_reads"),
+         ("JavaScript", "set", 64, 6400, ""), ("JavaScript", "set", 64, 64_000, "batchWrites"),
+         ("JavaScript", "get", 1, 2000, ""), ("JavaScript", "get", 64, 64_000, ""),
+         ("JavaScript", "many", 1, 1000, ""), ("JavaScript", "large", 8, 400, "")]
 
 
 def main() -> None:
@@ -49,12 +52,12 @@ def main() -> None:
                    "Redis": ("redis", f"{HOST}:{port}")}
         if args.other:
             systems["other"] = (args.other, leader)
-        print(f"{'':32}", *(f"{name:>9}" for name in systems))
-        for language, call, width, count in LOADS:
-            rounds = [[float(peers.output(*PROGRAMS[language], *system, call, str(count),
-                                          str(width))) for system in systems.values()]
-                      for _ in range(args.rounds)]
-            print(f"{f'{language}, {call}, {width} in flight':32}",
+        print(f"{'':44}", *(f"{name:>9}" for name in systems))
+        for language, call, width, count, option in LOADS:
+            load = [call, str(max(WARM_UP, count)), str(count), str(width), option]
+            rounds = [[float(peers.output(*PROGRAMS[language], *system, *load))
+                       for system in systems.values()] for _ in range(args.rounds)]
+            print(f"{f'{language}, {call}, {width} in flight':32}{option:12}",
                   *(f"{statistics.median(each):9.0f}" for each in zip(*rounds)), flush=True)
 
 
