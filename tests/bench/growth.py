@@ -75,6 +75,13 @@ def short(number):
     return f"{number:.3g}"
 
 
+def in_bytes(number):
+    for size, unit in ((1 << 20, "MiB"), (1 << 10, "KiB")):
+        if number >= size:
+            return f"{number / size:.3g} {unit}"
+    return str(number)
+
+
 def panel(at, title, x_name, y_name, lines):
     """Both axes are logarithmic. `lines`: name to points."""
     points = [point for line in lines.values() for point in line]
@@ -97,7 +104,7 @@ def panel(at, title, x_name, y_name, lines):
         yield f'<text x="{left - 6}" y="{y + 4:.1f}" text-anchor="end">{short(10 ** power)}</text>'
     for x in sorted({x for x, _ in points}):
         yield (f'<text x="{place(x, 1)[0]:.1f}" y="{top + high + 16}" text-anchor="middle">'
-               f'{short(x)}</text>')
+               f'{in_bytes(x) if x_name == "bytes" else short(x)}</text>')
     yield f'<text x="{left + wide}" y="{top + high + 32}" text-anchor="end">{x_name}</text>'
     for number, (name, line) in enumerate(lines.items()):
         places = [place(*point) for point in line]
@@ -106,7 +113,9 @@ def panel(at, title, x_name, y_name, lines):
         for (x, y), (_, value) in zip(places, line):
             yield f'<circle class="line{number}" cx="{x:.1f}" cy="{y:.1f}" r="3"/>'
             if len(lines) == 1:
-                yield f'<text x="{x:.1f}" y="{y - 8:.1f}" text-anchor="middle">{short(value)}</text>'
+                anchor = "start" if x == left else "middle"  # Clear of the axis's labels.
+                yield (f'<text x="{x:.1f}" y="{y - 8:.1f}" text-anchor="{anchor}">'
+                       f'{short(value)}</text>')
         if name:
             yield (f'<text class="line{number}" x="{places[-1][0]:.1f}" y="{places[-1][1] - 8:.1f}"'
                    f' text-anchor="end">{name} {short(line[-1][1])}</text>')
