@@ -113,7 +113,9 @@ def panel(at, title, x_name, y_name, lines):
         for (x, y), (_, value) in zip(places, line):
             yield f'<circle class="line{number}" cx="{x:.1f}" cy="{y:.1f}" r="3"/>'
             if len(lines) == 1:
-                anchor = "start" if x == left else "middle"  # Clear of the axis's labels.
+                anchor = "middle"
+                if x == left:  # Clear of the axis's labels, and of a rising curve.
+                    anchor, y = "start", min(y, (2 * y + places[1][1]) / 3)
                 yield (f'<text x="{x:.1f}" y="{y - 8:.1f}" text-anchor="{anchor}">'
                        f'{short(value)}</text>')
         if name:
