@@ -130,9 +130,12 @@ frozen_example(42ea69a_counters examples/42ea69a/existing_server/main.cpp
 frozen_example(42ea69a_test_counters examples/42ea69a/existing_server/test.cpp
   TODAY test_counters USES libraft::sim)
 
-foreach(name change_feed rocksdb_node shards)
-  frozen_example(9a52b7e_${name} examples/9a52b7e/${name}.cpp TODAY ${name} USES libraft::raft)
-endforeach()
+frozen_example(9a52b7e_change_feed examples/9a52b7e/change_feed.cpp
+  TODAY change_feed USES libraft::raft)
+frozen_example(9a52b7e_rocksdb_node examples/9a52b7e/rocksdb_node.cpp
+  TODAY rocksdb_node USES libraft::raft)
+frozen_example(9a52b7e_shards examples/9a52b7e/shards.cpp
+  TODAY shards USES libraft::raft)
 frozen_example(9a52b7e_tutorial_main examples/9a52b7e/tutorial/main.cpp
   HEADERS examples/c28e5aa/tutorial USES libraft::raft)
 frozen_example(9a52b7e_ledger examples/9a52b7e/ledger/main.cpp
