@@ -9,6 +9,7 @@
 #include "replica/host/erasure.hpp"
 #include "storage/boot_mark.hpp"
 #include "storage/disk_space.hpp"
+#include "util/rejoin_advice.hpp"
 
 namespace raft::node {
 namespace {
@@ -108,12 +109,11 @@ Result<void> DataDirectory::check_log_is_there() const {
   const storage::Identity& own = *identity_->identity();
   const bool has_begun = own.cluster || !own.joining.empty();
   if (!has_begun || std::filesystem::exists(log_folder() + "/CURRENT")) return {};
-  return Error{
-      Errc::data_missing,
-      "the log " + log_folder() +
-          " is missing, although this node has run before; bring it back (is its "
-          "disk mounted?), or remove this member from the cluster, empty the directory and "
-          "let the node join again"};
+  return Error{Errc::data_missing,
+               "the log " + log_folder() +
+                   " is missing, although this node has run before; bring it back (is its "
+                   "disk mounted?), or, " +
+                   util::rejoin_advice};
 }
 
 std::shared_ptr<const storage::Identity> DataDirectory::identity() const {

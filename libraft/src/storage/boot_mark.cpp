@@ -11,6 +11,7 @@
 #include <libraft/bytes.hpp>
 #include "storage/keys.hpp"
 #include "storage/record.hpp"
+#include "util/rejoin_advice.hpp"
 
 namespace raft::storage {
 namespace {
@@ -40,9 +41,7 @@ void stage_numbers(const Bytes& key, std::initializer_list<std::uint64_t> number
 
 Error mismatch(const std::string& what) {
   return {Errc::data_missing,
-          what +
-              "; restore the whole data directory as it was last, or remove this member from the "
-              "cluster, empty the directory and let the node join again"};
+          what + "; restore the whole data directory as it was last, or, " + util::rejoin_advice};
 }
 
 }  // namespace

@@ -16,6 +16,7 @@
 #include <libraft/bytes.hpp>
 #include "storage/boot_mark.hpp"
 #include "util/crc32c.hpp"
+#include "util/rejoin_advice.hpp"
 
 namespace raft::storage {
 namespace {
@@ -79,8 +80,7 @@ std::optional<Identity> decode_body(BytesView body) {
 // A node that guessed its identity could vote twice in one term. It must join again under a new id.
 Error corrupt_identity(const FileSystem& files, const std::string& what) {
   return {Errc::corrupt, "identity file " + files.path_of(std::string(file_name)) + ": " + what +
-                             "; remove this member from the cluster, empty the directory and let "
-                             "the node join again"};
+                             "; " + util::rejoin_advice};
 }
 
 Error newer_identity(const FileSystem& files, unsigned format) {
@@ -136,10 +136,9 @@ Result<IdentityFile> IdentityFile::open(FileSystem& files, NodeId node, Instance
   const auto read = read_identity(files);
   if (!read) return read.error();
   if (!*read && has_log) {
-    return Error{Errc::data_missing,
-                 files.path_of(std::string(file_name)) +
-                     " is missing beside a log; restore it or remove the directory "
-                     "and let the node join anew"};
+    return Error{Errc::data_missing, files.path_of(std::string(file_name)) +
+                                         " is missing beside a log; restore it, or, " +
+                                         util::rejoin_advice};
   }
   Identity identity;
   identity.node = node;

@@ -25,6 +25,7 @@
 #include "storage/wal_files.hpp"
 #include "storage/wal_tail.hpp"
 #include "util/mutex.hpp"
+#include "util/rejoin_advice.hpp"
 #include "util/shared_mutex.hpp"
 
 namespace raft::storage {
@@ -428,9 +429,7 @@ class RocksEngine::Impl {
   static Error with_missing_file(Error error) {
     if (error.detail.find("No such file") != std::string::npos) {
       error.code = Errc::data_missing;
-      error.detail +=
-          "; bring the file back, or remove this member from the cluster, empty the directory and "
-          "let the node join again";
+      error.detail += std::string("; bring the file back, or, ") + util::rejoin_advice;
     }
     return error;
   }

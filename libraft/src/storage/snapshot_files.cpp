@@ -7,6 +7,7 @@
 #include "storage/disk_space.hpp"
 #include "util/assert.hpp"
 #include "util/crc32c.hpp"
+#include "util/rejoin_advice.hpp"
 
 namespace raft::storage {
 namespace {
@@ -109,8 +110,7 @@ Result<std::optional<EntryId>> SnapshotFiles::newest(const Predicate& belongs, I
         "the log begins behind " + to_string(base) +
             ", but no snapshot of its history reaches that (" +
             (other ? "the newest of any is " + files_.path_of(other->name) : "none is there") +
-            "); restore the directory from a backup, or remove this node and let it "
-            "join anew"};
+            "); restore the directory from a backup, or, " + util::rejoin_advice};
   }
   return newest ? std::optional(newest->parsed.last) : std::nullopt;
 }

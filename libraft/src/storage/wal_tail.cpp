@@ -43,6 +43,7 @@
 #include "storage/posix_files.hpp"
 #include "storage/synced_ends.hpp"
 #include "util/crc32c.hpp"
+#include "util/rejoin_advice.hpp"
 
 namespace raft::storage {
 namespace {
@@ -241,9 +242,8 @@ std::size_t valid_bytes(BytesView file) {
 }
 
 Error lost_end(Errc code, const std::string& what) {
-  return {code, "the log has lost its end: " + what +
-                    "; bring the file back, or remove this member from the cluster, empty the "
-                    "directory and let the node join again"};
+  return {code, "the log has lost its end: " + what + "; bring the file back, or, " +
+                    util::rejoin_advice};
 }
 
 // Visits the first `max` bytes of a file in pieces of whole blocks, and returns how many there are.

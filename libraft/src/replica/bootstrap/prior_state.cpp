@@ -16,10 +16,12 @@ Result<void> check_durable(const DurableStateMachine& machine, const RecoveredLo
                            const Founding& founding, bool founds) {
   if (const Index applied = machine.durable_index(); applied > Index{}) {
     if (log.last > Index{} || (founds && !founding.backup.empty())) return {};
-    return Error{Errc::corrupt,
-                 "the state machine has applied " + to_string(applied) +
-                     ", but the log ends at 0; put back the data directory, or empty the store "
-                     "and join again, or create a new cluster on it with Founding::from_store"};
+    return Error{
+        Errc::corrupt,
+        "the state machine has applied " + to_string(applied) +
+            ", but the log ends at 0; put back the data directory, or, if the other members "
+            "have a leader, move the store away and join again, or, if they are lost for good, "
+            "create a new cluster on it with Founding::from_store"};
   }
   // Reject a store whose data did not come from the log, unless this node founded the cluster from
   // that data. In that case the log begins at `origin`, and the node crashed before restoring the
