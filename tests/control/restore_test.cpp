@@ -47,8 +47,29 @@ TEST_CASE_METHOD(Setting, "a bootstrap takes the file, and then removes it", "[c
 TEST_CASE_METHOD(Setting, "a file beside a member undoes no command", "[control][restore]") {
   CHECK(count_once() == "1");
   fs::copy_file(backup, restore);
+  fs::copy_file(backup, restore + ".part");
+  options.group.founding.backup = GENERATE(false, true) ? backup : "";
   CHECK(count_once() == "2");
   CHECK(fs::exists(restore));
+}
+
+TEST_CASE_METHOD(Setting, "a second first state stops the bootstrap", "[control][restore]") {
+  fs::copy_file(backup, restore);
+  SECTION("the store") { options.group.founding.from_store = true; }
+  SECTION("another backup") { options.group.founding.backup = backup; }
+  CHECK_THROWS_WITH(count_once(), Catch::Contains("start the program without Founding::") &&
+                                      Catch::Contains("move " + restore + " away"));
+  options.group.founding = bootstrap_alone();
+  CHECK(count_once() == "3");
+}
+
+TEST_CASE_METHOD(Setting, "an unfinished copy stops the bootstrap", "[control][restore]") {
+  const std::string part = restore + ".part";
+  fs::copy_file(backup, part);
+  fs::resize_file(part, fs::file_size(part) * GENERATE(0U, 1U, 2U) / 2);
+  CHECK_THROWS_WITH(count_once(), Catch::Contains("has not finished") && Catch::Contains(part));
+  std::ofstream(part) << "the program's notes";
+  CHECK(count_once() == "1");
 }
 
 TEST_CASE_METHOD(Setting, "a group that was erased does not take the file", "[control][restore]") {

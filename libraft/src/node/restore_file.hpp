@@ -9,9 +9,10 @@
 namespace raft::node {
 
 /// Returns the path of that backup if the group is to begin with it, and otherwise nothing. That
-/// holds only for the first bootstrap of group 0 in this directory, and only if `options` name no
-/// other first state. So a file that is left behind never replaces a newer state.
-/// Error: the file cannot be read, so the group must not begin empty either.
+/// holds only for the first bootstrap of group 0 in this directory. So a file that is left behind
+/// never replaces a newer state.
+/// Errors, after which the group must not begin at all: the file cannot be read, its copy is
+/// unfinished, or `options` name another first state.
 Result<std::string> find_restore_file(DataDirectory& directory, const GroupOptions& options);
 
 }  // namespace raft::node
