@@ -291,6 +291,7 @@ Response status_document(const Facts& facts, const HttpCounters& http) {
   body["storage"] = storage_state(status);
   if (status.comparison) body["comparison"] = comparison_object(*status.comparison);
   if (status.damage) body["healing"] = healing_step(*status.damage);
+  body["snapshot_failing"] = status.snapshot_failure.has_value();
   body["disk"] = disk_object(facts);
   body["files_unusable"] = http.has_unusable_files;
   if (const CertificateExpiry& first = http.certificate; first.time != 0) {

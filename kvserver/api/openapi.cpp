@@ -71,6 +71,7 @@ constexpr char components[] = R"json({
     "full": {"type": "boolean"}, "cluster_version": {"type": "integer"},
     "max_version": {"type": "integer"}, "storage": {"type": "string"},
     "healing": {"type": "string"}, "files_unusable": {"type": "boolean"},
+    "snapshot_failing": {"type": "boolean"},
     "certificate": {"type": "object", "properties": {
       "name": {"type": "string"}, "expires_at": {"type": "integer"}}},
     "comparison": {"$ref": "#/components/schemas/Comparison"}}},

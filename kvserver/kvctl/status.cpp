@@ -5,6 +5,7 @@
 #include <future>
 #include <set>
 
+#include <libraft/detail/diagnosis.hpp>
 #include "kvserver/kvctl/commands.hpp"
 
 namespace kvctl {
@@ -90,12 +91,9 @@ bool is_probe_of(const Probe& each, const json::value& member) {
 // Returns a warning about the node's earliest-expiring certificate, or "" if that certificate is
 // valid for more than 30 days.
 std::string expiry_warning(const json::value& certificate) {
-  constexpr std::int64_t day = std::int64_t{24} * 60 * 60;
   const auto left = certificate.at("expires_at").to_number<std::int64_t>() - std::time(nullptr);
-  if (left > 30 * day) return {};
-  const std::string when = left <= 0        ? " has expired"
-                           : left < 2 * day ? " expires within two days"
-                                            : " expires in " + std::to_string(left / day) + " days";
+  const std::string when = raft::detail::expiry_warning(left);
+  if (when.empty()) return {};
   const std::string name = field(certificate, "name");
   if (name == "this node's certificate") {
     return "its certificate" + when +
@@ -113,6 +111,12 @@ void add_warnings(const json::value& status, Health& health) {
         " cannot use or reload a changed file, so its next start would fail; correct "
         "the file that journalctl -p err -u kvserver@" +
         id + " names");
+  }
+  if (field(status, "snapshot_failing") == "true") {
+    health.warnings.push_back(
+        "node " + id +
+        " cannot write a snapshot; correct the cause that journalctl -p err -u kvserver@" + id +
+        " names");
   }
   if (const json::value* const connections = status.as_object().if_contains("connections")) {
     for (const json::value& peer : connections->as_array()) {

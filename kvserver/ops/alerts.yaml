@@ -96,6 +96,11 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations: {summary: "{{ $labels.instance }} cannot use a changed or missing file, and its next start would fail; its log says which"}
+      - alert: KvserverSnapshotsFail
+        expr: raft_snapshot_failing == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations: {summary: "{{ $labels.instance }} cannot write a snapshot, so its Raft log may grow and peers cannot catch up; its log says why"}
       - alert: KvserverPeerLags
         expr: raft_peer_lag_entries > 10000
         for: 5m

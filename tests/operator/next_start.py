@@ -1,6 +1,8 @@
 """Catches a running node that does not warn although its next start would fail, or the reverse."""
 import os
 import shutil
+import subprocess
+import sys
 import threading
 
 from cases import ADMIN, expect_in, output_of, run, wait_logged, write
@@ -72,6 +74,22 @@ def test_lost_data_gets_a_warning(node: Node) -> None:
     shutil.rmtree(node.data)
     wait_warned(node, "node-1/identity is missing", "take a backup", "replace this node")
     expect(node.metric("kv_files_unusable") == 1, "the metric differs from the status")
+
+
+def test_failing_snapshots_get_a_warning(node: Node) -> None:
+    def is_warned() -> bool:
+        kvctl = os.path.join(os.path.dirname(sys.argv[1]), "kvctl")
+        done = subprocess.run([kvctl, "status", "--wait=1m", f"--urls={node.http}"], text=True,
+                              capture_output=True, check=True)
+        return "cannot write a snapshot" in done.stdout + done.stderr
+
+    wait_ready([node.start("--bootstrap", "--snapshot-log-bytes=1MiB")], PATIENCE)
+    expect(not is_warned(), "a healthy node gets the warning")
+    shutil.rmtree(node.data / "snapshots")
+    for _ in range(3):
+        node.ask("PUT", "/v1/kv/page", b"p" * 900_000)
+    wait_for([node], is_warned, "kvctl warns", PATIENCE)
+    expect(node.metric("raft_snapshot_failing") == 1, "the metric differs from the status")
 
 
 def test_a_pipe_is_read_only_once(node: Node) -> None:

@@ -20,6 +20,8 @@ STORIES = [
     ("a healthy node", {}, None),
     ("a disk fills", {"kv_disk_free_bytes": f"{1200 << 20}-{30 << 20}x30"}, "KvserverDiskFills"),
     ("a snapshot takes space", {"kv_disk_free_bytes": f"{1 << 29}+0x5 {2 << 30}+0x24"}, None),
+    ("snapshots keep failing", {"raft_snapshot_failing": "1+0x30"}, "KvserverSnapshotsFail"),
+    ("one snapshot fails", {"raft_snapshot_failing": "0 1 0+0x28"}, None),
     ("an election every 10 s", {"raft_term": "2+6x30"}, "KvserverManyElections"),
     ("a rolling restart of five nodes", {"raft_term": "2+1x5 7+0x24"}, None),
     ("a restore", {"raft_term": "2+0x5 220000000+0x24"}, None),

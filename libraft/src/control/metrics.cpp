@@ -47,6 +47,7 @@ class NodeMetrics {
 
   std::string text() && {
     write_state();
+    write_versions();
     write_counters();
     write_integrity();
     write_peers();
@@ -135,6 +136,25 @@ class NodeMetrics {
           [](const Status& of) { return Number{of.failure.has_value()}; });
     gauge("raft_storage_full", "1 while space or descriptors for the log or the keys are short.",
           [](const Status& of) { return Number{of.shortage.has_value()}; });
+    gauge("raft_snapshot_failing", "1 while this node cannot write a snapshot.",
+          [](const Status& of) { return Number{of.snapshot_failure.has_value()}; });
+  }
+
+  void write_versions() {
+    const auto sample = [&](ClusterVersion version, const std::string& labels) {
+      page_.sample(Number{version.library}, labels + label("part", "library"));
+      page_.sample(Number{version.machine}, labels + label("part", "machine"));
+    };
+    family("raft_cluster_version", "gauge", "The cluster version in force.",
+           [&](const Status& of) { sample(of.version, ""); });
+    gauge("raft_version_held_back", "1 while a member keeps it below this node's newest.",
+          [](const Status& of) { return Number{!of.version_waits_for.empty()}; });
+    family("raft_member_accepted_version", "gauge", "The newest that a connected member allows.",
+           [&](const Status& of) {
+             for (const MemberVersion& member : of.member_versions) {
+               if (member.accepted) sample(*member.accepted, peer_label(member.id) + ",");
+             }
+           });
   }
 
   void write_counters() {
@@ -254,6 +274,10 @@ class NodeMetrics {
     page_.counter("raft_bytes_sent_total", "Bytes sent to other nodes.", transport_.bytes_sent);
     page_.counter("raft_bytes_received_total", "Bytes received from other nodes.",
                   transport_.bytes_received);
+    page_.family("raft_certificate_end_seconds", "gauge",
+                 "When the first certificate in this node's chain expires.");
+    if (transport_.certificate)
+      page_.sample(static_cast<Number>(transport_.certificate->expires_at));
   }
 
   const std::vector<Status>& groups_;
