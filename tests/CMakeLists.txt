@@ -70,7 +70,7 @@ set(release_tests
   "^(mutants_are_noticed|ledger_planted_bugs)$"
   # They repeat a test with more seeds or cases.
   "^(sim_campaign|sim_degraded[.]more|sim_durability_test|ledger_simulation)$"
-  "^(clients[.]outages|scarcity[.]all)$"
+  "^(clients[.]outages|scarcity[.]all|control[.]advice[.]all)$"
   # They repeat a test with another tool.
   "^(exhaustive_test|lint[.]analyser)$"
   "_same_traces_in_"

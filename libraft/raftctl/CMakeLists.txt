@@ -1,6 +1,7 @@
 # The operator's tool. Its target has a prefix and its file has a folder of its own, because a parent
 # project may have a raftctl too.
-add_executable(libraft_raftctl answer.cpp main.cpp running_node.cpp stopped_node.cpp)
+add_executable(libraft_raftctl
+  answer.cpp log_listing.cpp main.cpp running_node.cpp secrets.cpp stopped_node.cpp)
 set_target_properties(libraft_raftctl PROPERTIES
   OUTPUT_NAME raftctl RUNTIME_OUTPUT_DIRECTORY ${CMAKE_CURRENT_BINARY_DIR}
   UNITY_BUILD ON UNITY_BUILD_BATCH_SIZE 0 INSTALL_RPATH_USE_LINK_PATH ON)

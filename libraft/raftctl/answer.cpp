@@ -21,10 +21,11 @@ Result<Answer> Answer::ask(const std::string& directory, const std::vector<std::
   Result<control::Channel> channel = control::Channel::connect(directory);
   if (!channel && channel.code() != Errc::data_missing) return channel.error();
   if (!channel) {
-    return Error{Errc::stopped, "no node runs in " + directory +
-                                    ", or its program does not set control_socket; for a stopped "
-                                    "node, read its log, and run: raftctl inspect " +
-                                    util::shell_word(directory)};
+    return Error{Errc::stopped,
+                 "no node runs in " + directory +
+                     ", or it is still starting, or its program does not set control_socket; for a "
+                     "stopped node, read its log, and run: raftctl inspect " +
+                     util::shell_word(directory)};
   }
   const std::optional<std::string> greeting = channel->read_until("\n", greeting_patience);
   if (!greeting) {
@@ -63,6 +64,13 @@ bool Answer::read_frame_head() {
   }
   if (!line.starts_with("exit ") || line.size() < 7 || line[5] < '0' || line[5] > '9') return false;
   outcome_ = {static_cast<control::Exit>(line[5] - '0'), line.substr(7)};
+  // This tool has parsed the same words, so only an older parser can refuse them.
+  const std::size_t syntax = outcome_->why.find(control::usage_follows);
+  is_too_old_ = outcome_->code == control::Exit::usage && syntax != std::string::npos;
+  if (is_too_old_) {
+    outcome_ = {control::Exit::refused,
+                "the node's release of libraft is too old: its " + outcome_->why.substr(0, syntax)};
+  }
   return true;
 }
 

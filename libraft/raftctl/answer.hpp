@@ -25,6 +25,8 @@ class Answer {
   Result<Bytes> read(std::size_t max);
   /// Present once read() has reached the end.
   const std::optional<control::Outcome>& outcome() const { return outcome_; }
+  /// Whether the node has refused the command because its release does not know it.
+  bool is_too_old() const { return is_too_old_; }
 
  private:
   explicit Answer(control::Channel channel) : channel_(std::move(channel)) {}
@@ -34,6 +36,7 @@ class Answer {
   control::Channel channel_;
   std::size_t frame_bytes_left_ = 0;
   std::optional<control::Outcome> outcome_;
+  bool is_too_old_ = false;
 };
 
 }  // namespace raft::ctl

@@ -15,6 +15,11 @@ namespace raft::ctl {
 control::Outcome operate_running_node(const control::Request& request,
                                       const std::vector<std::string>& words);
 control::Outcome operate_stopped_node(const control::Request& request);
+control::Outcome list_log(const control::Request& request);
+
+/// Returns `error`, or another text if it repeats a missing `path` that may be a secret. `name` is
+/// the argument's name in the syntax.
+std::string without_secret(const std::string& error, const std::string& path, const char* name);
 
 /// Prints lines, with their control bytes escaped.
 void print(std::string_view lines, std::FILE* stream = stdout);

@@ -25,7 +25,15 @@ Exit codes: 0 done; 1 refused, or this node is in trouble; 2 wrong usage; 3 the 
 4 no node answers.
 )";
 
-control::Outcome run(const std::vector<std::string>& words) try {
+control::Outcome operate(const control::Request& request,
+                         const std::vector<std::string>& words) try {
+  return control::is_offline(request.verb) ? operate_stopped_node(request)
+                                           : operate_running_node(request, words);
+} catch (const std::exception& error) {
+  return {control::Exit::refused, error.what()};
+}
+
+control::Outcome run(const std::vector<std::string>& words) {
   const auto has = [&](const char* word) { return std::ranges::count(words, word) != 0; };
   if (words.empty() || has("--help") || has("-h")) {
     print(help_head + control::describe_commands() + help_tail, words.empty() ? stderr : stdout);
@@ -37,10 +45,10 @@ control::Outcome run(const std::vector<std::string>& words) try {
   }
   const Result<control::Request> request = control::parse_request(words);
   if (!request) return {control::Exit::usage, request.error().detail};
-  return control::is_offline(request->verb) ? operate_stopped_node(*request)
-                                            : operate_running_node(*request, words);
-} catch (const std::exception& error) {
-  return {control::Exit::refused, error.what()};
+  control::Outcome outcome = operate(*request, words);
+  outcome.why = without_secret(outcome.why, request->directory, "DIRECTORY");
+  outcome.why = without_secret(outcome.why, request->file, "FILE");
+  return outcome;
 }
 
 }  // namespace

@@ -6,8 +6,10 @@
 #include <array>
 #include <chrono>
 #include <filesystem>
+#include <thread>
 
 #include <libraft/file_snapshot.hpp>
+#include <libraft/settings.hpp>
 #include "answer.hpp"
 #include "commands.hpp"
 #include "delayed_signals.hpp"
@@ -23,6 +25,8 @@ using control::Verb;
 /// For `status` and `metrics`, which a monitoring job may run. Other commands take as long as their
 /// work.
 constexpr Duration query_patience = std::chrono::seconds(30);
+/// A node whose executor hangs needs some seconds after a deadline to find that out.
+constexpr Duration stall_report_patience = std::chrono::seconds(10);
 constexpr Duration progress_interval = std::chrono::milliseconds(200);
 
 /// The bytes of a backup. They end without an error only if the node has sent all of them.
@@ -91,25 +95,57 @@ Outcome save_backup(Answer& answer, const std::string& target) {
   }
 }
 
-Outcome print_answer(Answer& answer, bool is_query) {
-  std::string text;
+/// Sets `text` if the node finishes its answer. A query has a `patience`, and a change has none.
+Outcome read_answer(Answer& answer, std::optional<Duration> patience, std::string& text) {
+  std::string whole;
   while (!answer.outcome()) {
-    while (!answer.await(query_patience)) {
-      if (is_query) return {Exit::no_node, "the node has stopped answering"};
+    for (Duration waited = progress_interval; !answer.await(progress_interval);
+         waited += progress_interval) {
+      if (patience && waited >= *patience) return {Exit::no_node, "the node has stopped answering"};
     }
     const Result<Bytes> slice = answer.read(std::size_t{1} << 20);
-    if (!slice && is_query) return {Exit::no_node, slice.error().detail};
+    if (!slice && patience) return {Exit::no_node, slice.error().detail};
     if (!slice) return control::outcome_of(Failure(slice.error()));
-    text += *slice;
+    whole += *slice;
   }
-  print(text);
+  text = std::move(whole);
   return *answer.outcome();
+}
+
+/// Waiting does not help against other errors of Answer::ask(), such as a denied permission.
+bool may_be_starting(Errc error) { return error == Errc::stopped || error == Errc::timed_out; }
+
+/// Asks until the node has caught up, and prints its last answer.
+Outcome wait_for_node(const control::Request& request, Duration patience) {
+  using namespace std::chrono_literals;
+  const auto begun = std::chrono::steady_clock::now();
+  const auto left = [&] { return patience - (std::chrono::steady_clock::now() - begun); };
+  for (bool has_answered = false;; std::this_thread::sleep_for(progress_interval)) {
+    // Even the last attempt needs time for a read.
+    const Duration attempt =
+        std::chrono::ceil<std::chrono::seconds>(std::clamp<Duration>(left(), 1s, 24h));
+    std::vector<std::string> words{"status", request.directory,
+                                   "--wait=" + format_duration(attempt)};
+    if (request.group) words.push_back("--group=" + to_string(*request.group));
+    Result<Answer> answer = Answer::ask(request.directory, words);
+    std::string text;
+    Outcome outcome = answer ? read_answer(*answer, attempt + stall_report_patience, text)
+                             : Outcome{Exit::no_node, answer.error().detail};
+    has_answered = has_answered || outcome.code != Exit::no_node;
+    const bool may_change = answer ? outcome.code != Exit::done && !answer->is_too_old()
+                                   : may_be_starting(answer.code());
+    if (may_change && left() > 0s) continue;
+    print(text);
+    if (has_answered && outcome.code != Exit::done) outcome.code = Exit::refused;
+    return outcome;
+  }
 }
 
 }  // namespace
 
 Outcome operate_running_node(const control::Request& request,
                              const std::vector<std::string>& words) {
+  if (request.wait) return wait_for_node(request, *request.wait);
   fs::path target;
   if (request.verb == Verb::backup) {
     target = fs::weakly_canonical(fs::absolute(request.file));
@@ -123,7 +159,12 @@ Outcome operate_running_node(const control::Request& request,
   Result<Answer> answer = Answer::ask(request.directory, words);
   if (!answer) return {Exit::no_node, answer.error().detail};
   if (request.verb == Verb::backup) return save_backup(*answer, target);
-  return print_answer(*answer, request.verb == Verb::status || request.verb == Verb::metrics);
+  const bool is_query = request.verb == Verb::status || request.verb == Verb::metrics;
+  std::string text;
+  Outcome outcome =
+      read_answer(*answer, is_query ? std::optional(query_patience) : std::nullopt, text);
+  print(text);
+  return outcome;
 }
 
 }  // namespace raft::ctl

@@ -15,3 +15,7 @@ find_program(python python3 REQUIRED)
 raft_register(control.recipes
   COMMAND ${python} -B ${CMAKE_CURRENT_SOURCE_DIR}/recipes.py
     $<TARGET_FILE:libraft_raftctl> $<TARGET_FILE:operated_program>)
+set(obey ${python} -B ${CMAKE_CURRENT_SOURCE_DIR}/obedient_operator.py
+  $<TARGET_FILE:libraft_raftctl> $<TARGET_FILE:operated_program>)
+raft_register(control.advice COMMAND ${obey})
+raft_register(control.advice.all COMMAND ${obey} --all PROPERTIES TIMEOUT 1800)

@@ -5,12 +5,14 @@ import shlex
 import shutil
 import subprocess
 import sys
+from pathlib import Path
 
 from rig.checks import PATIENCE, expect, wait_for
 from rig.ports import HOST, take_ports
 from rig.process import Console, environment
 
 RAFTCTL, PROGRAM = map(os.path.abspath, sys.argv[1:3])
+PAGE = Path(__file__).resolve().parents[2] / "docs/library/operating.md"
 
 
 def raftctl(*words, **options):
@@ -86,7 +88,8 @@ class Node(Console):
     def has_voters(self, count, groups=1):
         """Waits until each group has so many voters, all of which are there, and a leader."""
         group = rf"group \d+: .*\n(  \d+ .* voter(?!.*AWAY).*\n){{{count}}}(  Ask .*\n)?"
-        return self.shows(rf"\Anode .*\n({group}){{{groups}}}\Z", 0)
+        expiry = r"(  ! the certificate .*\n.*\n.*\n)?"
+        return self.shows(rf"\Anode .*\n{expiry}({group}){{{groups}}}\Z", 0)
 
     def cluster(self):
         return re.search(r"cluster ([0-9a-f]{32})", self.shows("cluster [0-9a-f]{32}"))[1]

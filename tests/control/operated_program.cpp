@@ -1,9 +1,13 @@
 // operated_program ID DIRECTORY ID=ADDRESS...: a program without any command for operators.
 //
 // It answers "count", "get", "index" and "differ", the last of which splits the replicas. After
-// "hang", its next apply waits until the file `release` exists. The environment chooses variants:
+// "hang", its next apply waits until the file `release` exists. "poison..." ends each process
+// that applies it. "place GROUP ID..." starts one more counter on some nodes, "placed LINE" goes to
+// that counter, and "rescue" recovers its group. The environment chooses variants:
 //
+//   MENDED    the program refuses "poison..." from this index on
 //   SHARDED   group 0 is durable, and the counter is group 7; "add" and "list" go to group 0
+//   IMPORTS   the program sets Founding::from_store
 //   TLS       the PEM files are in this folder
 //   WAITS     the node waits to be added
 #include <atomic>
@@ -11,6 +15,7 @@
 #include <clocale>
 #include <iostream>
 #include <libraft/raft.hpp>
+#include <sstream>
 
 #include "examples/rocksdb_counters.hpp"
 #include "support/wait_until.hpp"
@@ -21,6 +26,11 @@ struct Counter final : raft::MemoryMachine {
   std::string apply(const raft::AppliedEntry& entry) override {
     if (hangs.exchange(false)) {
       test_support::wait_until([] { return std::filesystem::exists("release"); });
+    }
+    if (entry.command.starts_with("poison")) {
+      const char* const mended = std::getenv("MENDED");
+      if (mended == nullptr || entry.index.value < std::stoul(mended)) std::_Exit(70);
+      return "refused";
     }
     count += entry.command == "differ" ? 100 * id : 1;
     return std::to_string(count);
@@ -48,6 +58,7 @@ raft::ServerOptions options_from(const std::vector<std::string>& words) {
     options.node.listen = std::exchange(options.members, {}).at(options.id);
     options.group.founding = raft::wait_to_be_added();
   }
+  options.group.founding.from_store = std::getenv("IMPORTS") != nullptr;
   return options;
 }
 
@@ -55,7 +66,7 @@ std::string answer(raft::Group& group, Counter& counter, raft::SessionPool& sess
                    const std::string& line) {
   if (line == "hang") return counter.hangs = true, "ok";
   if (line == "decimal") return std::localeconv()->decimal_point;
-  if (line == "count" || line == "differ") {
+  if (line == "count" || line == "differ" || line.starts_with("poison")) {
     const raft::ProposeOptions options(sessions.take());
     return group.async_propose(line, options, boost::asio::use_future).get().reply;
   }
@@ -63,6 +74,44 @@ std::string answer(raft::Group& group, Counter& counter, raft::SessionPool& sess
   return std::to_string(
       group.async_read(raft::ReadLevel::linearizable, read, boost::asio::use_future).get());
 }
+
+/// A counter whose group runs on only some of the nodes.
+struct PlacedCounter {
+  void start(raft::Node& node, const raft::GroupOptions& options) {
+    auto machine = std::make_unique<Counter>();
+    counter = machine.get();
+    group = node.start_group(options, std::move(machine)).value();
+  }
+
+  std::string place(raft::Node& node, const raft::ServerOptions& options, const std::string& line) {
+    std::istringstream words(line.substr(line.find(' ')));
+    raft::GroupId id;
+    words >> id.value;
+    std::map<std::uint64_t, std::string> members;
+    for (std::uint64_t member = 0; words >> member;) members[member] = options.members.at(member);
+    start(node, {.group = id, .founding = raft::bootstrap_with(members)});
+    return "ok";
+  }
+
+  /// Follows "Recovering one group" in groups.md.
+  std::string rescue(raft::Node& node) {
+    const raft::GroupId lost = group->id();
+    const raft::GroupId fresh{lost.value + 100};
+    node.async_stop_group(lost, std::chrono::seconds(1), boost::asio::use_future).get();
+    Counter machine;
+    node.recover_group(lost, fresh, machine).value();
+    node.erase_group(lost).value();
+    start(node, {.group = fresh});
+    return "ok";
+  }
+
+  std::string ask(raft::SessionPool& sessions, const std::string& line) const {
+    return group == nullptr ? "no such group" : answer(*group, *counter, sessions, line);
+  }
+
+  raft::Group* group = nullptr;
+  Counter* counter = nullptr;
+};
 
 }  // namespace
 
@@ -82,12 +131,18 @@ int main(int argc, char** argv) try {
     group = server.node().start_group(shard, counter).value();
   }
   raft::SessionPool sessions;
+  PlacedCounter placed;
+  const auto reply_to = [&](const std::string& line) -> std::string {
+    if (line == "add") return server.execute("add n 1");
+    if (line == "list") return server.read([&] { return store->list(); });
+    if (line == "rescue") return placed.rescue(server.node());
+    if (line.starts_with("place ")) return placed.place(server.node(), options, line);
+    if (line.starts_with("placed ")) return placed.ask(sessions, line.substr(line.find(' ') + 1));
+    return answer(*group, counter, sessions, line);
+  };
   for (std::string line; std::getline(std::cin, line);) {
     try {
-      std::cout << (line == "add"    ? server.execute("add n 1")
-                    : line == "list" ? server.read([&] { return store->list(); })
-                                     : answer(*group, counter, sessions, line))
-                << std::endl;
+      std::cout << reply_to(line) << std::endl;
     } catch (const std::exception& error) {
       std::cout << "error: " << error.what() << std::endl;
     }

@@ -1,5 +1,6 @@
 """recipes.py RAFTCTL PROGRAM [CASE...]: follows docs/library/operating.md on real nodes."""
 import fcntl
+import json
 import os
 import pty
 import re
@@ -10,14 +11,13 @@ import ssl
 import subprocess
 import sys
 import threading
+import time
 from pathlib import Path
 
-from operated_nodes import RAFTCTL, Node, advice_in, exits, must, raftctl, start_three, until
-from rig.checks import expect, run_cases, skip
+from operated_nodes import PAGE, RAFTCTL, Node, advice_in, exits, must, raftctl, start_three, until
+from rig.checks import PATIENCE, expect, run_cases, skip
 from rig.process import scratch
 from rig.tls import tls_flags
-
-PAGE = Path(__file__).resolve().parents[2] / "docs/library/operating.md"
 
 
 def contents(folder):
@@ -50,11 +50,11 @@ def members_are_drained_moved_replaced_and_added(folder):
     # A lost disk. The node is started before the operator notices.
     three.lose_disk()
     three.run()
-    removal = advice_in(three.shows("another data directory", 1), "remove", DIRECTORY=one.directory)
+    three.shows("another data directory(.|\n)*Replace a lost disk", 1)
     three.stop()
-    exits(0, "raftctl remove DIRECTORY 3", "inspect", three.directory)
+    exits(0, "Replace a lost disk", "inspect", three.directory)
     one.shows("leader", 0)
-    must(*advice_in(must(*removal), "join", DIRECTORY=three.directory))
+    must(*advice_in(must("remove", one.directory, 3), "join", DIRECTORY=three.directory))
     three.run()
     three.has_voters(3)
     three.answers("count", "2")
@@ -78,6 +78,8 @@ def members_are_drained_moved_replaced_and_added(folder):
     # Growth, by both ways, and the removal of the leader through itself.
     four, five = Node(folder, 4, nodes), Node(folder, 5, nodes, WAITS="1")
     nodes += [four, five]
+    (four.directory / ".gitkeep").touch()
+    (four.directory / "store").mkdir()
     must("join", four.directory, "--id=4", f"--cluster={one.cluster()}", f"--through={one.address}")
     four.run()
     five.run()
@@ -85,7 +87,8 @@ def members_are_drained_moved_replaced_and_added(folder):
     one.has_voters(5)
     transfer(one, 5)
     must("remove", five.directory, 5)
-    five.shows("was removed(.|\n)*raftctl join", 1)
+    five.shows("was removed(.|\n)*Replace a lost disk", 1)
+    exits(1, "was removed", "status", five.directory, "--wait=0s")
     four.has_voters(4)
     four.answers("count", "3")
 
@@ -101,6 +104,8 @@ def a_backup_is_restored_and_a_lost_majority_recovered(folder):
         node.stop(kill=True)
         exits(1, "holds a replica", "restore", node.directory, backup)
         node.lose_disk()
+        for name in (".snapshot/daily", "log/lost+found", "store"):
+            (node.directory / name).mkdir(parents=True)
         exits(0, "libraft 0.10.0 or later", "restore", node.directory, backup)
         exits(0, "prepared for a restore", "inspect", node.directory)
     for node in nodes:
@@ -115,11 +120,15 @@ def a_backup_is_restored_and_a_lost_majority_recovered(folder):
     last_index = int(three.ask("index"))
     one.lose_disk()
     two.stop(kill=True)
-    recovery = advice_in(three.shows("the majority is lost", 1), "recover")
+    three.shows("the majority is lost(.|\n)*Recover from a lost majority", 1)
+    exits(0, f"up to index {last_index}\n", "backup", three.directory, backup, "--stale")
+    exits(1, "has not caught up", "status", three.directory, "--wait=0s")
+    recovery = ["recover", three.directory, "--id=3"]
     exits(1, "is in use", *recovery, "--yes")
     three.stop(kill=True)
     before = contents(three.directory)
-    exits(2, "highest term", *recovery)
+    for warning in ("highest term", "must stay stopped", "not listed here is lost"):
+        exits(2, warning, *recovery)
     exits(1, "belongs to node 3", "recover", three.directory, "--id=2", "--yes")
     expect(contents(three.directory) == before, "a refused recovery has changed the directory")
     steps = exits(0, "fencing tokens", *recovery, "--yes")
@@ -128,8 +137,8 @@ def a_backup_is_restored_and_a_lost_majority_recovered(folder):
 
     # A member of the old cluster comes back. A second recovery would make a second cluster.
     two.run()
-    status = two.shows("another cluster(.|\n)*raftctl join", 1)
-    expect("raftctl recover" not in status, status)
+    status = two.shows("another cluster(.|\n)*End a second cluster", 1)
+    expect("recover" not in status.lower(), status)
     two.lose_disk()
 
     # The step for fencing tokens, with a restore on only one node.
@@ -169,7 +178,8 @@ def two_groups_with_tls_and_a_durable_machine(folder):
     else:
         skip("promtool is missing")
 
-    # New certificates.
+    # New certificates. Those of the tests last 30 days.
+    one.shows("the certificate of this node expires in (29|30) days", 0)
     key = (folder / "node.key").rename(folder / "old.key")
     exits(1, "node.key", "reload-tls", one.directory)
     key.unlink()
@@ -177,6 +187,18 @@ def two_groups_with_tls_and_a_durable_machine(folder):
     for node in nodes:
         must("reload-tls", node.directory)
         until(lambda: certificate_of(node) == (folder / "node.pem").read_text(), "a reload")
+
+    # A CA that expires before the node's certificate.
+    def openssl(words):
+        subprocess.run(["openssl", *words.split()], cwd=folder, check=True, capture_output=True)
+    for days, warning in ((10, r"the CA /CN=ca10 expires in (9|10) days"), (400, r"\A.*\ngroup")):
+        openssl(f"req -x509 -key node.key -subj /CN=ca{days} -days {days} -out ca.pem")
+        openssl("req -key node.key -subj /CN=n -days 99 -CA ca.pem -CAkey node.key -out node.pem")
+        for node in nodes:
+            must("reload-tls", node.directory)
+        one.shows(warning, 0)
+        end = re.search(r"\nraft_certificate_end_seconds (\d+)", must("metrics", one.directory))
+        expect(round((int(end[1]) - time.time()) / 86400) == min(days, 99), end[0])
 
     # A split.
     one.ask("differ")
@@ -208,11 +230,144 @@ def two_groups_with_tls_and_a_durable_machine(folder):
     for node in nodes:
         node.lose_disk()
     must("restore", one.directory, folder / "backup")
+    one.run("env", "IMPORTS=1")
+    expect(one.process.wait(PATIENCE) == 1, "from_store goes before the restore")
     for node in nodes:
         node.run()
     two.answers("list", "n=3")
+    two.has_voters(3, groups=2)
+    must("remove", one.directory, 2, "--group=7")
+    two.shows("Keep the directory", 1)
+    must("status", two.directory, "--wait=2m")
     two.stop(kill=True)
+    exits(2, "--group", "log", two.directory)
+    exits(2, "--group", "log", two.directory, "--group=8")
+    exits(0, "index 1, term 1, membership 1 2 3", "log", two.directory, "--group=7")
     exits(0, "nothing is wrong", "inspect", two.directory, "--durable")
+
+
+def a_restart_is_awaited_and_a_fatal_command_passed(folder):
+    one, two, three = nodes = start_three(folder)
+    three.stop()
+    one.answers("count", "1")
+    index = int(one.ask("index"))
+    exits(4, "still starting", "status", three.directory, "--wait=300ms")
+    gate = subprocess.Popen([RAFTCTL, "status", folder / "later", "--wait=2m"], text=True,
+                            stdout=subprocess.PIPE)
+    exits(4, "No such file", "status", folder / "later", "--wait=300ms")
+    (folder / "later").symlink_to(three.directory)
+    three.run()
+    shown = gate.communicate()[0]
+    expect(gate.returncode == 0 and int(re.search(r"applied (\d+)", shown)[1]) >= index, shown)
+
+    three.answers("hang", "ok")
+    one.answers("count", "2")
+    exits(1, "has not caught up", "status", three.directory, "--wait=1s")
+    (folder / "release").touch()
+    must("status", three.directory, "--wait=2562047h")
+    exits(1, "is in use", "log", three.directory)
+
+    one.process.stdin.write(b'poison \x1b\xff\\x41"\n')
+    until(lambda: any(node.has_crashed() for node in nodes), "a crash")
+    for node in nodes:
+        node.stop(kill=True)
+    before = contents(folder)
+    logs = {node: exits(0, "can hold secrets", "log", node.directory) for node in nodes}
+    expect(contents(folder) == before, "log has changed a file")
+    witness = next(node for node in nodes if "poison" in logs[node])
+    line = re.search(r"index (\d+), term \d+, command (.*poison.*)\n", logs[witness])
+    expect(line[2] == r'"poison \x1b\xff\\x41\""' and "may be committed too" in logs[one], logs)
+
+    def listed(*flags):
+        return re.findall(r"^index (\d+)", must("log", witness.directory, *flags), re.M)
+    expect(listed("--from=2", "--count=2") == ["2", "3"], "another range is listed")
+    expect(listed("--count=1") == listed()[-1:] and not listed("--from=999"), "the end is wrong")
+    expect(listed("--from=0", f"--count={2 ** 64 - 1}") == listed("--count=999"), "an overflow")
+
+    damaged = shutil.copytree(witness.directory / "log", folder / "damaged/log",
+                              ignore=shutil.ignore_patterns("reserve"))
+    for file in damaged.glob("*.log"):
+        file.write_bytes(file.read_bytes().replace(b"count", b"mount"))
+    shown = exits(1, "the log is damaged", "log", damaged.parent)
+    expect("wrong: " in shown and "index 1, " in shown and "mount" not in shown, shown)
+
+    for node in nodes:
+        node.run("env", f"MENDED={line[1]}")
+    two.answers("count", "3")
+    until(lambda: raftctl("compare", one.directory).returncode == 0, "equal replicas")
+
+
+def a_durable_leader_warns_while_a_peer_needs_its_snapshot(folder):
+    one = Node(folder, 1, [], SHARDED="1", IMPORTS="1")  # So its log begins after a snapshot.
+    one.members.append(one)
+    one.run()
+    one.answers("add", "1")
+    until(lambda: not any((one.directory / "snapshots").iterdir()), "the first snapshot is removed")
+    (one.directory / "snapshots").rmdir()
+    two = Node(folder, 2, [one], SHARDED="1")
+    two.members.append(two)
+    must("join", two.directory, "--id=2", f"--cluster={one.cluster()}", f"--through={one.address}")
+    two.run()
+    one.shows("this node cannot write a snapshot", 0)
+    two.stop(kill=True)
+    must("remove", one.directory, 2, "--group=0")
+    one.has_voters(1, groups=2)
+
+
+def no_secret_is_printed(folder):
+    """Puts each kind of secret into each place of each command that the help lists."""
+    token = "q7ZkP2vXw9RtB4mYc8LdN3sH"
+    key = f"-----BEGIN PRIVATE KEY-----\n{token}\n-----END PRIVATE KEY-----\n"
+    secrets = [[token], [f"{token}/{token}=="], ["5eed" * 8], [key], ["\n" + key],
+               ["https://me:hunter2@127.0.0.1:1/x"], ["me:hunter2@127.0.0.1:1"],
+               ["--token=hunter2"], ["--token", "hunter2"], ["-phunter2"]]
+    sound = {"DIRECTORY": ".", "DIRECTORY|FILE": ".", "FILE": "file", "ADDRESS": "127.0.0.1:1",
+             "ADDRESS,...": "127.0.0.1:1", "CLUSTER": "1" * 32, "DURATION": "0s"}
+    (folder / "in use").touch()
+    syntaxes = re.findall(r"^  (\S+) (DIRECTORY.*)", must("--help"), re.M)
+    expect(len(syntaxes) >= 15, syntaxes)
+    tried = set()
+    for verb, syntax in syntaxes:
+        parts = re.findall(r"[^][ =]+", syntax)
+        words = [verb] + [part if part.startswith("--") else sound.get(part, "1") for part in parts]
+        for at, part in enumerate(["COMMAND", *parts, "SURPLUS"]):
+            # Each command opens its paths itself, but one parser reads all other arguments.
+            if part.startswith("--") or (part in tried and not re.match("DIRECTORY|FILE", part)):
+                continue
+            tried.add(part)
+            for secret in secrets:
+                done = raftctl(*words[:at], *secret, *words[at + 1:], cwd=folder)
+                expect(done.returncode > 0 and done.stderr, f"{done}")
+                expect(not re.search(f"hunter2|5eed|{token[:6]}", done.stdout + done.stderr), done)
+    exits(2, "'--token=...'", "status", folder, "--token=hunter2")
+    exits(2, "'--token'", "remove", folder, "--token", "hunter2")
+    exits(4, "cannot open DIRECTORY", "status", token)
+    for path in ("my-application-data/node-1", "backup-20270102T100000Z", "DAILY-BACKUP-EU.bin",
+                 f"{folder}/{token}"):
+        exits(1, path, "inspect", path, cwd=folder)
+
+
+def the_alerts_of_the_page_fire(folder):
+    if not shutil.which("promtool"):
+        return skip("promtool is missing")
+    rules = re.search(r"```promql\n(.*?)```", PAGE.read_text(), re.S)[1].splitlines()
+    file = 'node_textfile_mtime_seconds{file="/var/lib/prometheus/node-exporter/raft.prom",'
+    healthy = {file: "0+60x20", "raft_term{": "2+0x20", "raft_executor_stalled{": "0+0x20",
+               "raft_member_apply_delay_seconds{": "0+0x20",
+               "raft_certificate_end_seconds{": "9000000+0x20"}
+    troubles = [{}, {"raft_term{": "2 stale"}, {file: "0+0x20"},
+                {"raft_executor_stalled{": "1+0x20"}, {"raft_certificate_end_seconds{": "900+0x20"},
+                {"raft_member_apply_delay_seconds{": "0+60x20"}]
+    firing = "count by (instance) (" + " or ".join(f"({rule}\n)" for rule in rules) + ")"
+    tests = [{"interval": "1m",
+              "input_series": [{"series": f'{name}instance="{host}"}}', "values": values}
+                               for host, series in (("a", healthy), ("b", healthy | trouble))
+                               for name, values in series.items()],
+              "promql_expr_test": [{"expr": firing, "eval_time": "20m", "exp_samples": [
+                  {"labels": '{instance="b"}', "value": 1} for _ in trouble]}]}
+             for trouble in troubles]
+    (folder / "tests").write_text(json.dumps({"tests": tests}))
+    subprocess.run(["promtool", "test", "rules", folder / "tests"], check=True)
 
 
 def comma_locale(folder):
@@ -238,9 +393,12 @@ def one_node_is_monitored_through_its_troubles(folder):
 
     scrape = re.search(r"^raftctl metrics .*\nmv .*", PAGE.read_text(), re.M)[0]
     scrape = re.sub(r"/var/lib/prometheus\S*/", "", scrape).replace("/var/lib/app", '"$0"')
-    subprocess.run(["sh", "-ec", scrape, node.directory], cwd=folder, check=True,
-                   env={"PATH": f"{os.path.dirname(RAFTCTL)}:{os.environ['PATH']}"})
-    metrics = (folder / "raft.prom").read_text()
+
+    def exported():
+        subprocess.run(["sh", "-ec", scrape, node.directory], cwd=folder, check=True,
+                       env={"PATH": f"{os.path.dirname(RAFTCTL)}:{os.environ['PATH']}"})
+        return (folder / "raft.prom").read_text()
+    metrics = exported()
     expect('le="0.001024"' in metrics and not re.search(r"\d,\d", metrics), metrics)
 
     with open(node.directory / "filler", "wb") as filler:
@@ -261,6 +419,8 @@ def one_node_is_monitored_through_its_troubles(folder):
     exits(4, "does not answer", "snapshot", node.directory)
     node.process.send_signal(signal.SIGCONT)
     expect("\nraft_snapshots_taken_total 0\n" in must("metrics", node.directory), "it ran late")
+    node.stop(kill=True)
+    expect(exported() == "", "a dead node is exported as healthy")
 
 
 class MockNode:
@@ -307,6 +467,7 @@ def bad_input_changes_nothing(folder):
     exits(1, "holds a replica", "join", node.directory, *join)
     exits(1, "needs an empty directory", "join", folder / "missing", *join)
     exits(1, "neither empty nor", "join", folder, *join)
+    exits(1, "is missing", "log", empty)
     exits(1, "holds no replica", "recover", empty, "--id=1", "--yes")
     exits(1, "cut short", "restore", empty, folder / "cut")
     exits(1, "cut short", "inspect", folder / "cut")
@@ -335,6 +496,9 @@ def bad_input_changes_nothing(folder):
     expect(exits(1, "raftctl: \\x07", "status", other) == "\\x1b[2J!\n", "an escape passes")
     MockNode(other, b"")
     exits(3, "whether the command took effect", "remove", other, 2)
+    for verb, *rest in (("status", "--wait=1h"), ("backup", backup, "--stale")):
+        MockNode(other, b"exit 2 it does not take that; usage: raftctl ...\n")
+        exits(1, "release of libraft is too old", verb, other, *rest)
     whole = b"data %d\n%s" % (len(before[backup]), before[backup])
     for answer in (whole, whole[:-1], whole + b"exit 1 failed\n", b"data 3\nabcexit 0 \n"):
         MockNode(other, answer)
@@ -366,6 +530,10 @@ CASES = [members_are_drained_moved_replaced_and_added,
          a_backup_is_restored_and_a_lost_majority_recovered,
          two_groups_with_tls_and_a_durable_machine,
          one_node_is_monitored_through_its_troubles,
+         a_restart_is_awaited_and_a_fatal_command_passed,
+         a_durable_leader_warns_while_a_peer_needs_its_snapshot,
+         no_secret_is_printed,
+         the_alerts_of_the_page_fire,
          bad_input_changes_nothing]
 
 if __name__ == "__main__":

@@ -8,6 +8,7 @@
 
 #include "control/advice.hpp"
 #include "control/report.hpp"
+#include "util/printable.hpp"
 
 namespace control_tests::reports {
 
@@ -39,7 +40,7 @@ TEST_CASE("a healthy node shows who leads and who lags, and no trouble", "[contr
   view.groups[0].member_versions[0].health->apply_delay = 9s;  // Of a stall that has ended.
   CHECK(report_on(view, "d", false).text ==
         "node 1 at a:1, cluster 00000000000000010000000000000002\n"
-        "group 0: leader in term 0, committed 9, applied 9\n"
+        "group 0: leader in term 0, committed 9, applied 9, version 1 (libraft 1)\n"
         "  1  a:1  voter, leader, this node, applied 9\n"
         "  2  b:1  voter, 2 entries behind, applied 6\n");
 }
@@ -52,6 +53,7 @@ TEST_CASE("each trouble comes with its next command", "[control][report]") {
   };
   const std::string own_status = "raftctl status 'my dir' --group=0";
   const std::string other_status = "raftctl status DIRECTORY --group=0";
+  const std::string wait = "raftctl status 'my dir' --wait=10m --group=0";
   const auto fails = [](Errc code) { return [code](Status& s) { s.failure = Error{code}; }; };
   const std::vector<Case> cases{
       {[](Status& s) { s.peers[0].since_contact = 9s; }, "raftctl remove 'my dir' 2 --group=0",
@@ -69,25 +71,71 @@ TEST_CASE("each trouble comes with its next command", "[control][report]") {
       {[](Status& s) { s.comparison = {.verdict = StateComparison::Verdict::split}; },
        "raftctl trust 'my dir' ID --group=0", true},
       {[](Status& s) { s.leader = {}; }, other_status, true},
-      {[](Status& s) { s.leader = {}, s.voters_reached = 1; }, "raftctl recover 'my dir' --id=1",
-       true},
       {[](Status& s) { s.waiting_for = "node 2"; }, other_status, true},
-      {fails(Errc::id_taken), "raftctl remove DIRECTORY 1 --group=0", true},
-      {fails(Errc::corrupt), "raftctl remove DIRECTORY 1 --group=0", true},
       {[](Status& s) { s = {.failure = Error{Errc::corrupt}}; }, own_status, true},
       {fails(Errc::machine_failed), own_status, true},
-      {fails(Errc::conflict), "raftctl join DIRECTORY --id=1 --cluster=CLUSTER --through=b:1",
-       true},
-      {fails(Errc::removed),
-       "raftctl join DIRECTORY --id=1 --cluster=00000000000000010000000000000002 --through=b:1",
-       true}};
+      {[](Status& s) { s.receiving_bytes_total = 9; }, wait, false},
+      {[](Status& s) { s.member_versions[0].health->is_restoring = true; }, wait, false},
+      {[](Status& s) { s.snapshot_failure = Error{Errc::storage_full}; },
+       "raftctl snapshot 'my dir' --group=0", false},
+      {[](Status& s) { s.version_waits_for = "node 2 holds version 1"; }, own_status, false}};
   for (const Case& each : cases) {
     NodeView view = healthy();
     each.cause(view.groups[0]);
     const Report report = report_on(view, "my dir", true);
-    CHECK_THAT(report.text, Catch::EndsWith(":\n      " + each.next + "\n"));
+    CHECK_THAT(report.text, Contains(":\n      " + each.next + "\n"));
     CHECK(report.own_trouble.empty() != each.is_own);
   }
+}
+
+TEST_CASE("a node that is cut off names a check and a recipe, but no change", "[control][report]") {
+  NodeView view = healthy();
+  Status& status = view.groups[0];
+  status.leader = {};
+  status.voters_reached = 1;
+  SECTION("without a majority") {}
+  SECTION("after a failure") {
+    status.failure =
+        Error{GENERATE(Errc::id_taken, Errc::corrupt, Errc::data_missing, Errc::storage_failed,
+                       Errc::conflict, Errc::timed_out, Errc::removed)};
+  }
+  for (const bool has_groups : {false, true}) {
+    const Report report = report_on(view, "d", has_groups);
+    CHECK_FALSE(report.own_trouble.empty());
+    CHECK_THAT(report.text, Contains("raftctl status DIRECTORY\n") &&
+                                Contains(status.failure ? recipe::replace : recipe::recover));
+    for (const char* harm : {"raftctl join", "raftctl remove", "raftctl recover", "empty"}) {
+      CHECK_THAT(report.text, !Contains(harm));
+    }
+  }
+}
+
+TEST_CASE("a peer without a cluster is no second cluster", "[control][report]") {
+  const auto warns = [](const std::string& why) {
+    NodeView view = healthy();
+    view.transport.peers[0] = {{2}, "b:1", false, "we refused it: wrong cluster, " + why};
+    const Report report = report_on(view, "d", false);
+    CHECK(report.own_trouble.empty());
+    return report.text.find(recipe::second_cluster) != std::string::npos;
+  };
+  CHECK(warns("this is cluster 12, not 34"));
+  CHECK_FALSE(warns("this is cluster 12, not none"));
+  CHECK_FALSE(warns("this node belongs to no cluster yet"));
+}
+
+TEST_CASE("a certificate gets a warning from 30 days before its end", "[control][report]") {
+  constexpr std::int64_t day = 86400;
+  const auto text_at = [](std::int64_t now) {
+    NodeView view = healthy();
+    view.transport.certificate = TransportStatus::Certificate{100 * day};
+    view.unix_seconds = now;
+    const Report report = report_on(view, "d", false);
+    CHECK(report.own_trouble.empty());
+    return report.text;
+  };
+  CHECK_THAT(text_at(70 * day - 1), !Contains("certificate"));
+  CHECK_THAT(text_at(70 * day), Contains("this node expires in 30 days"));
+  CHECK_THAT(text_at(100 * day), Contains("has expired") && Contains("raftctl reload-tls d\n"));
 }
 
 TEST_CASE("a peer's text brings no control byte into the report", "[control][report]") {
@@ -100,7 +148,7 @@ TEST_CASE("a peer's text brings no control byte into the report", "[control][rep
 TEST_CASE("a shell reads a quoted word as it was", "[control][report]") {
   for (const std::string text :
        {"plain/1", "", "a b", "it's", "$(x) `y` *", "~", "[::1]:7", "a\\nb", "\n\\'\033f\xff"}) {
-    const std::string word = shell_word(text);
+    const std::string word = util::shell_word(text);
     CHECK(word.find_first_of("\n\x1b\xff") == word.npos);
     ::setenv("WORD", word.c_str(), 1);
     // NOLINTNEXTLINE(bugprone-command-processor): the shell is the judge here.

@@ -9,6 +9,7 @@
 #include <filesystem>
 #include <fstream>
 #include <future>
+#include <libraft/file_snapshot.hpp>
 
 #include "control/listener.hpp"
 #include "control/single_node.hpp"
@@ -199,6 +200,7 @@ TEST_CASE("a stalled executor is reported, and takes no change for later", "[con
   CHECK_THAT(status.output, Contains("OUT OF DATE") && Contains("group 0: leader"));
   CHECK_THAT(ask({"metrics", directory}).output, Contains("\nraft_executor_stalled 1\n"));
   CHECK_THAT(ask({"snapshot", directory}).why, Contains("nothing was changed"));
+  CHECK_THAT(ask({"status", directory, "--wait=0s"}).why, Contains("the time is up"));
   const Channel waiting = greeted(directory);
   waiting.send(control::encode_request({"status", directory}));
   socket.reset();
@@ -232,6 +234,53 @@ TEST_CASE("a call that a tool has abandoned ends safely after the socket", "[con
   end.set_value();
   CHECK(read.get());
   CHECK(server.execute("count") == "2");
+}
+
+TEST_CASE("the gate of a restart waits for a stored group to be started", "[control]") {
+  const test::Scratch scratch;
+  const std::string directory = scratch / "node";
+  const GroupOptions shard{.group = {7}, .founding = bootstrap_alone()};
+  for (const bool is_restart : {false, true}) {
+    Counter counter;
+    Server server(alone_in(directory), counter);
+    CHECK(ask({"status", directory, "--wait=1m"}).why ==
+          (is_restart ? "group 7 does not run on this node" : ""));
+    CHECK(ask({"status", directory, "--wait=1m", "--group=0"}).code == Exit::done);
+    server.node().start_group(shard, std::make_unique<Counter>()).value();
+    CHECK(ask({"status", directory, "--wait=1m"}).code == Exit::done);
+  }
+}
+
+TEST_CASE("failed snapshots and a held version are warnings and metrics", "[control]") {
+  const test::Scratch scratch;
+  const std::string directory = scratch / "node";
+  ServerOptions options = alone_in(directory);
+  options.group.machine_version = 5;
+  options.group.hold_version = ClusterVersion{3, 4};
+  struct : StateMachine {
+    Bytes apply(const AppliedEntry&) override { return {}; }
+    std::unique_ptr<SnapshotReader> capture() override {
+      return fails ? failed_snapshot({Errc::storage_full, "no room"}) : snapshot_of("state");
+    }
+    Result<void> restore(SnapshotReader&) override { return {}; }
+    std::atomic<bool> fails = true;
+  } machine;
+  Server server(options, machine);
+  server.execute("count");
+  CHECK(ask({"snapshot", directory}).code == Exit::refused);
+  const Reply status = ask({"status", directory});
+  CHECK(status.code == Exit::done);
+  CHECK_THAT(status.output, Contains("cannot write a snapshot") &&
+                                Contains(", version 4 (libraft 3)\n") &&
+                                Contains("node 1 holds version 4"));
+  for (const std::string sample : {"raft_snapshot_failing 1", "raft_version_held_back 1",
+                                   R"(raft_cluster_version{part="machine"} 4)",
+                                   R"(raft_member_accepted_version{peer="1",part="library"} 3)"}) {
+    CHECK_THAT(ask({"metrics", directory}).output, Contains("\n" + sample + "\n"));
+  }
+  machine.fails = false;
+  CHECK(ask({"snapshot", directory}).code == Exit::done);
+  CHECK_THAT(ask({"status", directory}).output, !Contains("cannot write a snapshot"));
 }
 
 // Catches a backup that reads from a machine which the program has destroyed.

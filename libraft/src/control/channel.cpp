@@ -46,6 +46,9 @@ int await_events(const storage::FileDescriptor& socket, short events, Duration p
 
 Result<Channel> Channel::connect(const std::string& directory) {
   const storage::FileDescriptor folder(::open(directory.c_str(), O_PATH | O_DIRECTORY | O_CLOEXEC));
+  if (!folder && errno == ENOENT) {
+    return Error{Errc::stopped, storage::posix_error(ENOENT, "open", directory).detail};
+  }
   if (!folder) return storage::posix_error(errno, "open", directory);
   storage::FileDescriptor socket(::socket(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0));
   const sockaddr_un address = address_in(folder);

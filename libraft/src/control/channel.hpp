@@ -50,7 +50,7 @@ class Channel {
   explicit Channel(storage::FileDescriptor socket) : socket_(std::move(socket)) {}
 
   /// Connects to the socket in `directory`, without waiting. Errors: data_missing if no process
-  /// listens there; others if that cannot be told.
+  /// listens there; stopped if the directory is missing; others if that cannot be told.
   static Result<Channel> connect(const std::string& directory);
 
   // These return false if the peer has gone, or has read nothing for a minute.

@@ -1,6 +1,7 @@
 // The text of `raftctl status`: the members, each trouble, and the next command for it.
 #pragma once
 
+#include <cstdint>
 #include <string>
 #include <vector>
 
@@ -15,6 +16,7 @@ struct NodeView {
   std::vector<Status> groups{};
   /// The node's executor has not answered, so the other fields show an earlier time.
   bool is_stalled = false;
+  std::int64_t unix_seconds = 0;
 };
 
 struct Report {

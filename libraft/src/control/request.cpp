@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <array>
+#include <cctype>
 #include <charconv>
 #include <deque>
 #include <map>
@@ -19,9 +20,9 @@ struct Command {
   std::string_view purpose;
 };
 
-constexpr std::array<Command, 14> commands{{
-    {Verb::status, "status", "DIRECTORY [--group=GROUP]",
-     "Shows the members, each trouble, and what to do about it."},
+constexpr std::array<Command, 15> commands{{
+    {Verb::status, "status", "DIRECTORY [--wait=DURATION] [--group=GROUP]",
+     "Shows the members, troubles and remedies. --wait=5m waits until this node has caught up."},
     {Verb::metrics, "metrics", "DIRECTORY [--group=GROUP]", "Prints the metrics for Prometheus."},
     {Verb::transfer, "transfer", "DIRECTORY [ID] [--group=GROUP]",
      "Makes this voter the leader. Without ID the leader, wherever it is, picks a successor."},
@@ -29,8 +30,8 @@ constexpr std::array<Command, 14> commands{{
      "Adds a node whose program waits to be added. Other nodes use `join`."},
     {Verb::remove, "remove", "DIRECTORY ID [--group=GROUP]",
      "Removes a member, whether it runs or not."},
-    {Verb::backup, "backup", "DIRECTORY FILE [--group=GROUP]",
-     "Writes the state to a file while commands go on."},
+    {Verb::backup, "backup", "DIRECTORY FILE [--stale] [--group=GROUP]",
+     "Writes the state to a file while commands go on. With --stale it needs no leader."},
     {Verb::snapshot, "snapshot", "DIRECTORY [--group=GROUP]",
      "Takes a snapshot on this node, so that it can shorten its log."},
     {Verb::compare, "compare", "DIRECTORY [--group=GROUP]", "Compares the states of all replicas."},
@@ -40,6 +41,8 @@ constexpr std::array<Command, 14> commands{{
      "Reads the certificates again, for new connections."},
     {Verb::inspect, "inspect", "DIRECTORY|FILE [--durable]",
      "Verifies a data directory or a backup, and changes nothing."},
+    {Verb::log, "log", "DIRECTORY [--from=INDEX] [--count=COUNT] [--group=GROUP]",
+     "Shows entries of the log, by default the last 20. They can hold secrets."},
     {Verb::join, "join",
      "DIRECTORY --id=ID --cluster=CLUSTER --through=ADDRESS,... [--group=GROUP]",
      "Prepares an empty directory, so that its node joins a running cluster."},
@@ -50,6 +53,19 @@ constexpr std::array<Command, 14> commands{{
 }};
 
 Error misuse(std::string why) { return {Errc::invalid_argument, std::move(why)}; }
+
+/// Quotes a word that was refused. A long or unusual one may be a key, a token or a URL with a
+/// password, and so may the value of a flag.
+std::string shown(const std::string& word) {
+  const auto is_plain = [](unsigned char byte) {
+    return std::isalnum(byte) != 0 || byte == '.' || byte == '-' || byte == '_';
+  };
+  std::string plain(word.begin(), std::ranges::find_if_not(word, is_plain));
+  const bool is_flag = word.starts_with('-') && !word.starts_with("---");
+  if (is_flag && !word.starts_with("--")) plain = plain.substr(0, 2);
+  if (is_flag ? plain.size() >= 32 : plain != word || word.size() >= 16) return not_shown;
+  return "'" + plain + (plain == word ? "'" : word[plain.size()] == '=' ? "=...'" : "...'");
+}
 
 std::vector<std::string> split(std::string_view text, char separator) {
   std::vector<std::string> parts(1);
@@ -75,7 +91,8 @@ ClusterId parse_cluster(const std::string& text) {
 Result<void> assign_addresses(const std::vector<std::string>& texts, Request& request) {
   for (const std::string& text : texts) {
     const Result<Address> address = parse_address(text);
-    if (!address) return address.error();
+    // The error begins with the text in quotes.
+    if (!address) return misuse(shown(text) + address.error().detail.substr(text.size() + 2));
     if (is_wildcard(*address) || address->port == 0) return misuse("no node can dial " + text);
     request.addresses.push_back(to_string(*address));
   }
@@ -89,15 +106,25 @@ Result<void> assign(std::string_view name, const std::string& value, Request& re
   if (name == "ADDRESS,...") return assign_addresses(split(value, ','), request);
   if (name == "ID") {
     request.id = {parse_number(value).value_or(0)};
-    if (!request.id) return misuse("'" + value + "' is not a node's id, which is 1 or more");
+    if (!request.id) return misuse(shown(value) + " is not a node's id, which is 1 or more");
   } else if (name == "GROUP") {
     const std::optional<std::uint64_t> number = parse_number(value);
-    if (!number) return misuse("'" + value + "' is not a group's number");
+    if (!number) return misuse(shown(value) + " is not a group's number");
     request.group = GroupId{*number};
+  } else if (name == "INDEX") {
+    const std::optional<std::uint64_t> number = parse_number(value);
+    if (!number) return misuse(shown(value) + " is not an index");
+    request.from = Index{*number};
+  } else if (name == "COUNT") {
+    request.count = parse_number(value).value_or(0);
+    if (request.count == 0) return misuse(shown(value) + " is not a count, which is 1 or more");
+  } else if (name == "DURATION") {
+    request.wait = parse_duration(value);
+    if (!request.wait) return misuse(shown(value) + " is not a duration, such as 30s or 5m");
   } else if (name == "CLUSTER") {
     request.cluster = parse_cluster(value);
     if (!request.cluster) {
-      return misuse("'" + value + "' is not a cluster's id, which `raftctl status` prints");
+      return misuse(shown(value) + " is not a cluster's id, which `raftctl status` prints");
     }
   } else {
     (name == "FILE" ? request.file : request.directory) = value;
@@ -110,6 +137,18 @@ struct Arguments {
   std::map<std::string, std::string> flags;  ///< By "--name=" if it has a value, else by "--name".
 };
 
+Error surplus(const Command& command, const std::string& word) {
+  return misuse(std::string(command.name) + " does not take " + shown(word));
+}
+
+/// `flag` has the form of a key of Arguments::flags.
+bool takes(const Command& command, const std::string& flag) {
+  const std::string part = flag.ends_with('=') ? flag : "[" + flag + "]";
+  return flag.starts_with("--") && flag.find(' ') == flag.npos &&
+         command.syntax.find(part) != std::string_view::npos;
+}
+
+/// An unknown flag is refused first, so that no other error repeats the word after it.
 Result<Arguments> sort_arguments(const Command& command, const std::vector<std::string>& words) {
   Arguments given;
   for (auto word = words.begin() + 1; word != words.end(); ++word) {
@@ -118,11 +157,12 @@ Result<Arguments> sort_arguments(const Command& command, const std::vector<std::
       continue;
     }
     std::string flag = *word;
-    if (command.syntax.find(flag + "=") != std::string_view::npos) {
+    if (takes(command, flag + "=")) {
       if (++word == words.end()) return misuse(flag + " needs a value");
       flag += "=" + *word;
     }
     const std::size_t name_size = std::min(flag.find('='), flag.size() - 1) + 1;
+    if (!takes(command, flag.substr(0, name_size))) return surplus(command, flag);
     if (!given.flags.emplace(flag.substr(0, name_size), flag.substr(name_size)).second) {
       return misuse(flag.substr(0, flag.find('=')) + " is given twice");
     }
@@ -133,28 +173,26 @@ Result<Arguments> sort_arguments(const Command& command, const std::vector<std::
 Result<Request> parse_arguments(const Command& command, const std::vector<std::string>& words) {
   Result<Arguments> given = sort_arguments(command, words);
   if (!given) return given.error();
-  Request request{.verb = command.verb};
+  Request request{.verb = command.verb,
+                  .is_confirmed = given->flags.contains("--yes"),
+                  .is_durable = given->flags.contains("--durable"),
+                  .is_stale = given->flags.contains("--stale")};
   for (std::string part : split(command.syntax, ' ')) {
     const bool is_optional = part.starts_with('[');
     if (is_optional) part = part.substr(1, part.size() - 2);
     const std::size_t flag_size = part.find('=') + 1;  // 0 for a part without a value.
     Result<void> assigned = is_optional ? Result<void>() : misuse(part + " is missing");
-    if (part == "--yes" || part == "--durable") {
-      (part == "--yes" ? request.is_confirmed : request.is_durable) = given->flags.erase(part) != 0;
-    } else if (flag_size != 0) {
+    if (flag_size != 0) {
       const auto flag = given->flags.extract(part.substr(0, flag_size));
       if (flag) assigned = assign(part.substr(flag_size), flag.mapped(), request);
-    } else if (!given->positional.empty()) {
+    } else if (!part.starts_with("--") && !given->positional.empty()) {
       assigned = assign(part, given->positional.front(), request);
       given->positional.pop_front();
     }
     if (!assigned) return assigned.error();
   }
-  if (given->flags.empty() && given->positional.empty()) return request;
-  const std::string surplus = given->flags.empty()
-                                  ? given->positional.front()
-                                  : given->flags.begin()->first + given->flags.begin()->second;
-  return misuse(std::string(command.name) + " does not take '" + surplus + "'");
+  if (given->positional.empty()) return request;
+  return surplus(command, given->positional.front());
 }
 
 std::string syntax_of(const Command& command) {
@@ -169,11 +207,11 @@ Result<Request> parse_request(const std::vector<std::string>& words) {
   if (command == commands.end()) {
     std::string known;
     for (const Command& each : commands) known.append(known.empty() ? "" : ", ").append(each.name);
-    return misuse("'" + name + "' is not one of the commands " + known);
+    return misuse(shown(name) + " is not one of the commands " + known);
   }
   Result<Request> request = parse_arguments(*command, words);
   if (request) return request;
-  return misuse(request.error().detail + "; usage: raftctl " + syntax_of(*command));
+  return misuse(request.error().detail + usage_follows + syntax_of(*command));
 }
 
 std::string encode_request(const std::vector<std::string>& words) {

@@ -27,6 +27,7 @@ enum class Verb : std::uint8_t {
   reload_tls,
   // For a stopped node.
   inspect,
+  log,
   join,
   restore,
   recover,
@@ -45,7 +46,16 @@ struct Request {
   ClusterId cluster{};
   bool is_confirmed = false;
   bool is_durable = false;
+  bool is_stale = false;
+  std::optional<Duration> wait{};
+  std::optional<Index> from{};
+  std::uint64_t count = 20;
 };
+
+/// Precedes the syntax in an error of parse_request(), in every release.
+inline constexpr const char* usage_follows = "; usage: raftctl ";
+/// Stands for an argument in an error.
+inline constexpr const char* not_shown = "(not shown, since it may be a secret)";
 
 /// Error: invalid_argument, which says what is wrong and shows the command's syntax.
 Result<Request> parse_request(const std::vector<std::string>& words);

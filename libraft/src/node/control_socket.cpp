@@ -1,7 +1,10 @@
 // Executes the commands of raftctl on a running node, through the public calls of Node and Group.
 #include <algorithm>
 #include <chrono>
+#include <ctime>
+#include <functional>
 #include <future>
+#include <set>
 #include <utility>
 
 #include <libraft/detail/metrics_page.hpp>
@@ -56,6 +59,7 @@ class ControlCommand {
       : controlled_(controlled), node_(controlled.node), request_(request), channel_(channel) {}
 
   Outcome run() const {
+    if (request_.wait) return status_once_current(*request_.wait);
     if (request_.group && node_.group(*request_.group) == nullptr) {
       return {Exit::usage, "group " + to_string(*request_.group) + " does not run on this node"};
     }
@@ -100,11 +104,14 @@ class ControlCommand {
     return false;
   }
 
+  /// A stalled executor ends no call at its deadline, so `is_overdue` can end the waiting.
   template <class Value = void, class Start>
-  Value call(Start start) const {
+  Value call(Start start, const std::function<bool()>& is_overdue = {}) const {
     PendingCall<Value> pending(start);
     try {
-      while (!is_ready(pending.result)) continue;
+      while (!is_ready(pending.result)) {
+        if (is_overdue && is_overdue()) throw Failure({Errc::timed_out, "the time is up"});
+      }
     } catch (const Failure&) {
       pending.cancel(node_);
       throw;
@@ -125,7 +132,8 @@ class ControlCommand {
       has_answered = is_ready(future);
     }
     return {node_.identity(), node_.transport_status(),
-            has_answered ? future.get() : statuses_of(node_, only), !has_answered};
+            has_answered ? future.get() : statuses_of(node_, only), !has_answered,
+            std::time(nullptr)};
   }
 
   /// Fails early if there is no leader, and otherwise brings this node's membership up to date.
@@ -133,6 +141,35 @@ class ControlCommand {
     call([&](auto token) {
       group.async_read_barrier(ReadLevel::linearizable, leader_patience, std::move(token));
     });
+  }
+
+  /// Waits until this node has applied what the leaders have committed. Returns why it has not, or
+  /// nothing. A group that is only stored counts, because the program may still be starting it.
+  std::string await_groups(Duration patience) const {
+    const auto begun = std::chrono::steady_clock::now();
+    const auto left = [&] { return patience - (std::chrono::steady_clock::now() - begun); };
+    std::set<GroupId> ids;
+    for (const auto& some : {node_.stored_groups().value(), node_.groups()}) {
+      ids.insert(some.begin(), some.end());
+    }
+    if (request_.group) ids = {*request_.group};
+    bool is_member = false;
+    for (const GroupId id : ids) {
+      Group* const group = node_.group(id);
+      if (group == nullptr) return "group " + to_string(id) + " does not run on this node";
+      if (group->status().is_removed) continue;
+      is_member = true;
+      const Duration deadline = std::max(left(), look_interval);
+      const auto read = [&](auto token) {
+        group->async_read_barrier(ReadLevel::linearizable, deadline, std::move(token));
+      };
+      try {
+        call(read, [&] { return left() < -executor_patience; });
+      } catch (const Failure& failure) {
+        return "this node has not caught up in group " + to_string(id) + ": " + failure.what();
+      }
+    }
+    return is_member ? "" : ids.empty() ? "no group runs on this node" : "this node was removed";
   }
 
   Outcome say(const std::string& text) const {
@@ -147,6 +184,13 @@ class ControlCommand {
         control::report_on(view, request_.directory, node_.groups().size() > 1);
     say(report.text);
     return {report.own_trouble.empty() ? Exit::done : Exit::refused, report.own_trouble};
+  }
+
+  /// Tries once. The tool asks again if time is left, as it does while no node listens.
+  Outcome status_once_current(Duration patience) const {
+    const std::string obstacle = await_groups(patience);
+    status(look(request_.group));
+    return {obstacle.empty() ? Exit::done : Exit::refused, obstacle};
   }
 
   Outcome metrics(const control::NodeView& view) const {
@@ -195,9 +239,10 @@ class ControlCommand {
     // Ids are used again, so a request that arrives late must not remove the node's replacement.
     change.expected_index = present.index;
     call([&](auto token) { group.async_change_membership(change, std::move(token)); });
-    return say(
-        "removed node " + id + "\nTo replace it, prepare an empty directory on its host:\n  " +
-        control::join_command(id, view.identity.cluster, group.id(), *present.membership) + "\n");
+    return say("removed node " + id + "\nTo replace it, follow " + control::recipe::replace +
+               ", with this command:\n  " +
+               control::join_command(id, view.identity.cluster, group.id(), *present.membership) +
+               "\n");
   }
 
   Outcome backup(Group& group) const {
@@ -205,8 +250,9 @@ class ControlCommand {
       return {Exit::refused, "the program allows no backup of group " + to_string(group.id()) +
                                  ": it has not named the group to open_control_socket()"};
     }
+    const ReadLevel level = request_.is_stale ? ReadLevel::stale : ReadLevel::linearizable;
     const auto reader = call<std::unique_ptr<SnapshotReader>>(
-        [&](auto token) { group.async_backup(ReadLevel::linearizable, {}, std::move(token)); });
+        [&](auto token) { group.async_backup(level, {}, std::move(token)); });
     while (true) {
       const Bytes slice = reader->read(backup_slice_bytes).value();
       if (slice.empty()) return {};
