@@ -43,6 +43,7 @@ raft_test(replica_parts_test QUICK SOURCES
   standing_test.cpp
   status_test.cpp
   trust_test.cpp
+  versions_test.cpp
   without_leader_test.cpp
   witness_test.cpp
   USES replica_by_hand)

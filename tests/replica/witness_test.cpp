@@ -363,6 +363,30 @@ TEST_CASE("healing passes over a source that cannot catch up, at its pace", "[he
   CHECK(questions <= (t.group.node(wrong).driver.time - begun) / options.timing.heartbeat + 2);
 }
 
+// With a fixed patience, a state that takes longer to prepare might never be awaited.
+TEST_CASE("healing waits twice as long after each source that was too slow", "[healing]") {
+  GroupOptions options = checked();
+  options.timing.snapshot_patience = 2s;
+  Texts t(true, options);
+  NodeId source;
+  std::vector<Instant> changes;
+  t.group.loses = [&](const ServiceMessage& message) {
+    if (!std::holds_alternative<HealRequest>(message.body)) return false;
+    if (std::exchange(source, message.to) != message.to) {
+      changes.push_back(t.group.node(t.follower).driver.time);
+    }
+    return true;
+  };
+  t.text[t.follower].damage = Error{Errc::corrupt, "a rotten block"};
+  const auto has_asked_four = [&] {
+    const ServiceMessage not_ready{source, t.follower, HealReply{}};
+    if (source) t.group.replica(t.follower).receive(not_ready, {});
+    return changes.size() == 4;
+  };
+  REQUIRE(t.group.run_until(has_asked_four, 30s));
+  for (std::size_t at = 0; at < 3; ++at) CHECK((changes[at + 1] - changes[at]) / 1s == 2 << at);
+}
+
 TEST_CASE("voters that have all lost their states heal from a learner", "[healing]") {
   Texts t(true);
   MembershipChange change;
