@@ -27,6 +27,11 @@ if(NOT LIBRAFT_SANITIZE)
   raft_test(sim_stores_test
     SOURCES sandbox_test.cpp stores_test.cpp
     USES raft_sim)
+  raft_test(sim_mistakes_test
+    SOURCES mistakes/mistakes_test.cpp mistakes/settings_test.cpp
+    USES raft_sim)
+  target_compile_definitions(sim_mistakes_test PRIVATE
+    SEEDS_FILE="${CMAKE_CURRENT_SOURCE_DIR}/mistakes/seeds.txt")
   raft_test(sim_regressions_test SOURCES regressions_test.cpp USES raft_sim)
   target_compile_definitions(sim_regressions_test PRIVATE
     SEEDS_FOLDER="${CMAKE_CURRENT_SOURCE_DIR}/seeds")

@@ -208,17 +208,21 @@ TEST_CASE("sessions or memberships that differ at an index are D8", "[sim][check
 TEST_CASE("snapshots that differ are D8, and half a one is P4", "[sim][checkers]") {
   Led lab;
   const SnapshotInfo snapshot{{{Term{2}, Index{3}}, {}, {}}, 10, 7};
-  lab.checkers().snapshot_file(NodeId{1}, snapshot);
-  lab.checkers().snapshot_file(NodeId{2}, snapshot);
+  lab.checkers().snapshot_file(NodeId{1}, snapshot, "state");
+  lab.checkers().snapshot_file(NodeId{2}, snapshot, "state");
   CHECK(lab.violated() == "");
   SECTION("D8") {
     SnapshotInfo other = snapshot;
     other.crc = 8;
-    lab.checkers().snapshot_file(NodeId{2}, other);
+    lab.checkers().snapshot_file(NodeId{2}, other, "state");
+    CHECK(lab.violated() == "D8");
+  }
+  SECTION("D8 with equal CRCs") {
+    lab.checkers().snapshot_file(NodeId{2}, snapshot, "other");
     CHECK(lab.violated() == "D8");
   }
   SECTION("P4") {
-    lab.checkers().snapshot_file(NodeId{2}, std::nullopt);
+    lab.checkers().snapshot_file(NodeId{2}, std::nullopt, "sta");
     CHECK(lab.violated() == "P4");
   }
 }

@@ -3,6 +3,7 @@
 #include <chrono>
 
 #include "sim/checkers/checks.hpp"
+#include "sim/checkers/stale_requests.hpp"
 #include "sim/checkers_lab.hpp"
 
 namespace raft::sim::checkers_message_cases {
@@ -94,6 +95,26 @@ TEST_CASE("an older term that changes anything is T5", "[sim][checkers]") {
   CHECK(lab.violated() == "");
   lab.receive(2, old, lab.message(3, 2, lab.term + 5, VoteReply{false}));
   CHECK(lab.violated() == "T5");
+}
+
+TEST_CASE("a request of an older term is owed an answer", "[sim][checkers]") {
+  Led lab;
+  core::Core& core = *lab.bench(2).core;
+  const MessageBody body = GENERATE(as<MessageBody>{}, Heartbeat{}, AppendRequest{},
+                                    SnapshotOffer{}, VoteRequest{}, PreVoteRequest{});
+  const Message old = lab.message(3, 2, lab.term - 1, body);
+  StaleRequests stale;
+  stale.gets(core, old);
+  stale.sends(lab.message(2, 3, lab.term, TimeoutNow{}));
+  CHECK(stale.take_unanswered(core).size() == 1);
+
+  stale.gets(core, old);
+  SECTION("the answer leaves") {
+    lab.slip(2, old);
+    for (const Message& sent : core.take_ready(lab.now()).send) stale.sends(sent);
+  }
+  SECTION("the connection ends") { stale.forget(NodeId{3}); }
+  CHECK(stale.take_unanswered(core).empty());
 }
 
 TEST_CASE("an answer of an older session that is believed is T6", "[sim][checkers]") {

@@ -6,6 +6,7 @@
 #include <memory>
 #include <string>
 
+#include "maintenance/lasting_faults.hpp"
 #include "scenarios/scenarios.hpp"
 #include "sim/calm_cluster.hpp"
 
@@ -48,6 +49,22 @@ TEST_CASE("a cluster in good order owes nothing", "[sim][liveness]") {
   yard.liveness.idles();
   yard.liveness.takes_snapshots();
   CHECK(yard.violated() == "");
+}
+
+TEST_CASE("V38 does not expect a leader to know a silent voter's shortage", "[sim][liveness]") {
+  Profile profile = profile_of(3);
+  profile.allowed = {Fault::partition};
+  Yard yard(profile);
+  Stage stage(yard);
+  maintenance::LastingFaults faults(stage);
+  const NodeId silent = yard.follower();
+  const bool has_reported = GENERATE(false, true);
+  if (has_reported) yard.fill_disks();
+  faults.strike(silent, maintenance::LastingFaults::Kind::cut_off);
+  yard.fill_disks();
+  for (const NodeId id : yard.world.ids()) {
+    CHECK(faults.seems_to_have_room(id) == (id == silent && !has_reported));
+  }
 }
 
 TEST_CASE("a write that a sync has held up until the leader's loss is not V22", "[sim][liveness]") {

@@ -7,6 +7,7 @@
 
 #include "sim/calm_cluster.hpp"
 #include "sim/run/script.hpp"
+#include "storage/snapshot_format.hpp"
 
 namespace raft::sim {
 namespace {
@@ -221,6 +222,33 @@ TEST_CASE("the operator settles a split while a minority stays away", "[sim][reg
   REQUIRE(scene.liveness.was_core_alone());
   CHECK(scene.its_operator.has_seen_split());
   CHECK(scene.violation().empty());
+}
+
+// A snapshot that arrives while its receiver stops is restored only by the next start.
+TEST_CASE("a wrong state counts as copied if a start takes it from a peer", "[sim][regression]") {
+  CalmCluster scene;
+  World& world = scene.world;
+  const NodeId wrong = scene.leader();
+  const NodeId receiver = scene.follower();
+  damage_state(world, wrong, {}, false);
+  REQUIRE(scene.clients.front().writes_something(1s));
+  scene.its_operator.take_snapshot(wrong);
+  world.run_for(2s);
+  world.stop(receiver);
+  world.stop(wrong);
+  world.start(wrong);
+  REQUIRE(world.node(wrong).damage_of({}).flaw != 0);
+  CHECK_FALSE(world.has_copied_flaw({}));
+
+  SimulatedFiles::Backup files = world.node(receiver).disk->files().backup();
+  for (const auto& [name, content] : world.node(wrong).disk->files().backup()) {
+    if (storage::parse_snapshot_name(name, {})) files[name] = content;
+  }
+  world.node(receiver).disk->files().restore(files);
+  world.node(receiver).damage[{}].has_struck = GENERATE(false, true);
+  world.start(receiver);
+  REQUIRE(world.node(receiver).damage_of({}).flaw != 0);
+  CHECK(world.has_copied_flaw({}));
 }
 
 // A seed alone is another run as soon as any draw changes.

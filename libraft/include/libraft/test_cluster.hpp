@@ -36,7 +36,8 @@ class WaitTimeout : public TestFailure {
 
 struct LIBRAFT_STD_ABI TestOptions {
   std::uint64_t nodes = 3;  ///< The number of initial nodes. Node ids start at 1.
-  /// The options of every node. TestCluster overwrites the fields `group` and `founding`.
+  /// The options of every node. TestCluster overwrites the fields `group` and `founding`, and
+  /// refuses `founding.from_store` and `founding.backup`.
   ///
   /// If `retention` is left at its default, TestCluster sets `retention.trailing_entries` to 0, so
   /// that a snapshot compacts the log. A test that changes `retention` should set

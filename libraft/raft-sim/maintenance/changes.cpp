@@ -200,13 +200,13 @@ class MemberChanger {
     return id;
   }
 
-  /// Whether healthy, up-to-date members would form a quorum after the change. If a quorum has free
-  /// disk space before the change, only members with free space count towards the new quorum.
+  /// Whether healthy, up-to-date members would form a quorum after the change. If a quorum seems to
+  /// have disk space before the change, only members with free space count towards the new quorum.
   bool is_harmless(const MembershipChange& change) const {
     const Membership& present = stage_.members();
     const Result<Membership> next = core::enter(present, change);
     const bool needs_room =
-        core::has_quorum(present, [&](NodeId id) { return faults_.has_room(id); });
+        core::has_quorum(present, [&](NodeId id) { return faults_.seems_to_have_room(id); });
     return next && core::has_quorum(*next, [&](NodeId id) {
              return present.find(id) != nullptr && faults_.is_well(id) &&
                     (faults_.has_room(id) || !needs_room) &&

@@ -164,6 +164,11 @@ bool LastingFaults::is_silent(NodeId id) const {
   return found->second.kind <= Kind::full;
 }
 
+bool LastingFaults::seems_to_have_room(NodeId id) const {
+  const auto& peers = world_.replica(stage_.leader())->core().leader_state()->peers;
+  return has_room(id) || (is_silent(id) && peers.contains(id) && !peers.at(id).is_full);
+}
+
 bool LastingFaults::answers_with_room(NodeId id) const {
   if (!stage_.leader() || !world_.works(id) || is_silent(id)) return false;
   return has_room(id) && world_.node(id).disk->faults().free_bytes() > no_room_for_snapshots;

@@ -53,6 +53,9 @@ class LastingFaults {
   /// Whether the node cannot answer an append.
   bool is_silent(NodeId id) const;
   bool has_room(NodeId id) const { return !world_.node(id).disk_weather->is_full; }
+  /// Whether the node has room, or the leader must assume so because the node has not been able to
+  /// report its shortage. There must be a leader.
+  bool seems_to_have_room(NodeId id) const;
   /// Whether the node answers the leader, and has disk space for both log entries and a snapshot.
   bool answers_with_room(NodeId id) const;
   /// Whether the leader has had the time and the evidence to notice every fault.

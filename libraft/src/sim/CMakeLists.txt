@@ -4,7 +4,7 @@ raft_layer(checkers TOGETHER SOURCES
   checkers/committed_log.cpp checkers/disk_view.cpp checkers/electable.cpp checkers/election.cpp
   checkers/fingerprint.cpp checkers/followed_log.cpp checkers/ghost.cpp checkers/limits.cpp
   checkers/logs.cpp checkers/machines.cpp checkers/memberships.cpp checkers/reads.cpp
-  checkers/receipts.cpp
+  checkers/receipts.cpp checkers/stale_requests.cpp
   USES raft_core raft_protocol raft_util)
 
 # Simulated ports for the same replica, wire and storage schema: no Asio, RocksDB, threads, clocks.
@@ -25,7 +25,7 @@ raft_layer(sim TOGETHER SOURCES
   network/connection.cpp network/network.cpp network/packet.cpp network/path.cpp network/pipe.cpp
   network/simulated_transport.cpp network/stream.cpp
   report/summary.cpp report/timeline.cpp report/trace_text.cpp
-  run/liveness.cpp run/profile.cpp run/script.cpp run/shrink.cpp run/simulation.cpp
+  run/liveness.cpp run/profile.cpp run/script.cpp run/settings.cpp run/shrink.cpp run/simulation.cpp
   test_cluster/controls.cpp test_cluster/fault_injector.cpp test_cluster/progress.cpp
   test_cluster/simulated_port.cpp test_cluster/story.cpp test_cluster/tasks.cpp
   test_cluster/test_cluster.cpp test_cluster/verdict.cpp

@@ -10,9 +10,9 @@
 #include "sim/run/profile.hpp"
 #include "sim/run/reported_run.hpp"
 #include "sim/run/script.hpp"
+#include "sim/run/settings.hpp"
 #include "sim/run/shrink.hpp"
 #include "sim/run/simulation.hpp"
-#include "util/assert.hpp"
 
 namespace raft::sim {
 namespace {
@@ -33,8 +33,7 @@ void fit_to_real_store(Profile& profile) {
   profile.group.integrity = {};
   profile.core_is_damaged = false;
   profile.origin = Profile::Origin::nothing;
-  for (const Fault fault :
-       {Fault::damage, Fault::group_stop, Fault::group_erase, Fault::large_commands}) {
+  for (const Fault fault : faults_without_store) {
     profile.faults.erase(fault);
     profile.allowed.erase(fault);
   }
@@ -71,19 +70,22 @@ struct Played {
 /// `options`: what a script does not contain, such as the trace's output.
 Played play(const Script& script, const Options& options, const Subject& subject,
             const Extras& extras = {}) {
-  RAFT_ASSERT((subject.machine || subject.durable_machine) && subject.command,
-              "Subject::command is needed, and Subject::machine or Subject::durable_machine");
+  Played played;
+  if (auto why = objection_to_search(subject, options_of(script, {}))) {
+    played.summary.seeds = 1;
+    played.summary.violations.push_back({script.seed, "settings", *std::move(why)});
+    return played;
+  }
   const Profile profile = profile_of(script, subject);
   Simulation simulation(profile, options_of(script, options), subject, extras.comparison);
   if (extras.steps_max) simulation.limit_steps(*extras.steps_max);
-  Played played;
   played.summary =
       simulation.run(script.schedule ? *script.schedule : draw_schedule(profile), extras.epilogue);
   played.transcript = simulation.take_transcript();
-  if (subject.durable_machine && subject.check && played.summary.violations.empty()) {
-    if (auto wrong = check_each_command(played.transcript, subject)) {
-      played.summary.violations.push_back({script.seed, "check", *std::move(wrong)});
-    }
+  if (!played.summary.violations.empty()) return played;
+  if (auto found = check_on_fresh_machines(played.transcript, subject)) {
+    found->seed = script.seed;
+    played.summary.violations.push_back(*std::move(found));
   }
   return played;
 }

@@ -11,6 +11,7 @@
 #include "sim/explain/explanation.hpp"
 #include "sim/run/last_lines.hpp"
 #include "sim/run/reported_run.hpp"
+#include "sim/run/settings.hpp"
 
 namespace raft::sim {
 namespace {
@@ -129,6 +130,9 @@ int simulate(const Subject& subject, int argc, char** argv, Options options) {
   if (is_replay || options.trace == nullptr) options.shows_packets = shows_packets;
   if (is_replay) options.trace = &std::cout;
   options.shows_commands = true;
+  for (const std::string& note : unused_settings(subject, options)) {
+    std::cerr << "note: " << note << '\n';
+  }
 
   const Progress progress(argv[0]);
   // The search for an example runs the user's code too, so the violation is printed before it.

@@ -191,9 +191,10 @@ void Checkers::restorable(NodeId node, Index index) {
   if (!known || *known < index) known = index;
 }
 
-void Checkers::snapshot_file(NodeId node, const std::optional<SnapshotInfo>& found) {
+void Checkers::snapshot_file(NodeId node, const std::optional<SnapshotInfo>& found,
+                             BytesView content) {
   if (!found) return violated("P4", node_name(node) + " is left with half a snapshot");
-  check_snapshot(ghost_, node, *found);
+  check_snapshot(ghost_, node, *found, digest_of(content));
 }
 
 void Checkers::received(NodeId node, const SnapshotInfo& announced, std::uint64_t bytes,

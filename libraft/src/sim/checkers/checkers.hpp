@@ -79,7 +79,7 @@ class Checkers {
   /// snapshot, or what a durable machine has flushed.
   void restorable(NodeId node, Index index);
   /// A power cut would leave this finished snapshot on its disk. Absent: it is not complete.
-  void snapshot_file(NodeId node, const std::optional<SnapshotInfo>& found);
+  void snapshot_file(NodeId node, const std::optional<SnapshotInfo>& found, BytesView content);
   /// The machine's snapshots of equal states may differ.
   void allow_unequal_snapshots() { ghost_.allows_unequal_snapshots = true; }
   /// A received snapshot is complete: so many bytes with this CRC32C lie in the file.

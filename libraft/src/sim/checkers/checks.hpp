@@ -98,8 +98,10 @@ void check_state(Ghost& ghost, const WatchedNode& node, Index index, std::uint64
                  const char* invariant);
 /// Of a machine's sessions and membership.
 void check_meta(Ghost& ghost, NodeId node, Index index, std::uint64_t digest);
-/// Made anywhere up to one entry, it is the same byte for byte.
-void check_snapshot(Ghost& ghost, NodeId node, const SnapshotInfo& snapshot);
+/// Made anywhere up to one entry, it is the same byte for byte. `digest` covers the file's
+/// content. It is absent for an offer, which has only the file's length and CRC.
+void check_snapshot(Ghost& ghost, NodeId node, const SnapshotInfo& snapshot,
+                    std::optional<std::uint64_t> digest = {});
 void check_restored(Ghost& ghost, WatchedNode& node, Index index, std::uint64_t digest);
 
 // --- clients.cpp: what clients are told (D1, D6, D7).

@@ -4,6 +4,7 @@
 #include <tuple>
 #include <utility>
 
+#include "core/describe.hpp"
 #include "core/quorum.hpp"
 #include "protocol/features.hpp"
 #include "sim/world/world.hpp"
@@ -130,6 +131,16 @@ void Conduct::restarts(GroupId group, const std::function<void()>& start) {
 }
 
 // --- peers with a member's id but a different data directory ---
+
+void Conduct::connected(const Hello& hello) {
+  lost(hello.node);
+  directories_[hello.node] = hello.instance;
+}
+
+void Conduct::lost(NodeId peer) {
+  directories_.erase(peer);
+  for (auto& [id, group] : groups_) group.stale_requests.forget(peer);
+}
 
 bool Conduct::must_ignore(GroupId group, NodeId peer) const {
   const auto directory = directories_.find(peer);
@@ -284,6 +295,10 @@ void Conduct::turn_ended() {
       require(false, id, "A12", "has told its program of another leader than it knows");
     }
     if (!replica->failure() && replica->core().is_leader()) check_directories(id, *replica);
+    for (const Message& request : group.stale_requests.take_unanswered(replica->core())) {
+      require(replica->failure() || must_ignore(id, request.from), id, "T5",
+              "has a newer term, and does not answer " + describe(request));
+    }
     const bool was_asleep = std::exchange(group.is_asleep, replica->is_asleep());
     if (group.is_asleep && !was_asleep) check_sleep(id, *replica);
   }

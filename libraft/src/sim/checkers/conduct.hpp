@@ -10,6 +10,7 @@
 #include <string>
 
 #include "replica/host/host.hpp"
+#include "sim/checkers/stale_requests.hpp"
 
 namespace raft::sim {
 
@@ -26,11 +27,18 @@ class Conduct {
   /// Delivers the message by calling `deliver`. If the message is a request that can be answered
   /// without waiting, checks that the node replies immediately (V30).
   void gets(GroupId group, const ServiceMessage& message, const std::function<void()>& deliver);
+  /// These two hooks let turn_ended() check that requests of an older term are answered (T5).
+  void gets(GroupId group, const core::Core& core, const Message& message) {
+    groups_[group].stale_requests.gets(core, message);
+  }
+  void sends(GroupId group, const Message& message) {
+    groups_[group].stale_requests.sends(message);
+  }
   void restarts(GroupId group, const std::function<void()>& start);
 
   void lets_in(const Hello& hello);
-  void connected(const Hello& hello) { directories_[hello.node] = hello.instance; }
-  void lost(NodeId peer) { directories_.erase(peer); }
+  void connected(const Hello& hello);
+  void lost(NodeId peer);
   /// Whether this node, as the leader, must ignore `peer` for running on another data directory:
   /// the instance id in the peer's handshake differs from the one in the membership.
   bool must_ignore(GroupId group, NodeId peer) const;
@@ -66,6 +74,7 @@ class Conduct {
     /// The leader's recorded progress for each peer that it must ignore (see must_ignore()). Saved
     /// so that the next turn_ended() can check that the progress has not changed.
     std::map<NodeId, Credit> credits;
+    StaleRequests stale_requests;
   };
 
   static Credit credit_of(const core::Core& leader, NodeId peer);

@@ -137,6 +137,7 @@ struct Ghost {
   std::map<Index, std::uint64_t> metas;  ///< Sessions and memberships.
   /// Length and checksum: with everything that is replicated in them.
   std::map<EntryId, std::pair<std::uint64_t, std::uint32_t>> snapshots;
+  std::map<EntryId, std::uint64_t> snapshot_digests;
   bool allows_unequal_snapshots = false;
 
   // Clients.

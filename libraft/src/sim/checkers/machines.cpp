@@ -74,11 +74,15 @@ void check_meta(Ghost& ghost, NodeId node, Index index, std::uint64_t digest) {
   }
 }
 
-void check_snapshot(Ghost& ghost, NodeId node, const SnapshotInfo& snapshot) {
+void check_snapshot(Ghost& ghost, NodeId node, const SnapshotInfo& snapshot,
+                    std::optional<std::uint64_t> digest) {
   if (ghost.allows_unequal_snapshots) return;
   const std::pair contents(snapshot.bytes, snapshot.crc);
   const auto [known, is_new] = ghost.snapshots.emplace(snapshot.meta.last, contents);
-  if (known->second != contents) {
+  const bool has_other_bytes =
+      digest &&
+      ghost.snapshot_digests.emplace(snapshot.meta.last, *digest).first->second != *digest;
+  if (known->second != contents || has_other_bytes) {
     ghost.report.violated("D8", node_name(node) + detail::phrase::has_another_snapshot + " up to " +
                                     to_string(snapshot.meta.last) + " than some other node");
   }

@@ -4,6 +4,7 @@
 #include <memory>
 #include <utility>
 
+#include "replica/machine/guarded.hpp"
 #include "sim/world/digest.hpp"
 
 namespace raft::sim {
@@ -125,7 +126,13 @@ Command Clients::fresh_command() {
 
 std::uint32_t Clients::version_of(const Command& command) const {
   const Subject& subject = world_.subject();
-  return subject.version_of ? subject.version_of(command.bytes) : 1;
+  const std::uint32_t needed = subject.version_of ? subject.version_of(command.bytes) : 1;
+  if (needed > subject.machine_version) {
+    checkers_.violated("settings",
+                       "Subject::version_of returns " + std::to_string(needed) +
+                           ", so the command would never run: raise Subject::machine_version");
+  }
+  return needed;
 }
 
 // --- writes ---
@@ -323,7 +330,12 @@ void Clients::read(NodeId node, std::optional<std::size_t> client) {
           seen->granted = granted;
           seen->at = machine.applied();
           const auto& of = world_.subject().registers;
-          if (of) seen->value = of->value_of(machine.inner(), key);
+          // libraft would only fail the read, and a history without reads is always linearizable.
+          const auto looked = replica::guarded(Errc::machine_failed, "Registers::value_of", [&] {
+            if (of) seen->value = of->value_of(machine.inner(), key);
+            return Result<void>();
+          });
+          if (!looked) checkers_.violated("D9", looked.error().detail);
         },
         done);
     may_cancel(node, ticket);

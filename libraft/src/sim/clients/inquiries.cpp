@@ -152,7 +152,7 @@ void Inquiries::check_backup(NodeId node, SnapshotReader& backup, Index granted)
   require(found->meta.last.index >= granted && checkers_.log().has(found->meta.last), "A3", node,
           "makes a backup up to " + to_string(found->meta.last) + " for a read of " +
               to_string(granted));
-  checkers_.snapshot_file(node, *found);
+  checkers_.snapshot_file(node, *found, *bytes);
   world_.effects().reach("backup verified");
 }
 
@@ -416,12 +416,16 @@ void Inquiries::check_order(NodeId node, const Pipeline& line) {
   for (const Command& command : line.commands) {
     const std::optional<Index> index = world_.executed_at(command.bytes, group_);
     if (!index) continue;
-    if (*index < newest) {
+    // A leader of an earlier version knows no chains, so it may log a command after it has refused
+    // the one before.
+    constexpr std::uint32_t first_with_chains = 3;
+    const ClusterVersion version = checkers_.log().membership_at(*index).membership->version;
+    if (*index < newest && version.library >= first_with_chains) {
       return require(false, "D12", node,
                      "has a caller's command applied at " + to_string(*index) +
                          ", and an earlier one at " + to_string(newest));
     }
-    newest = *index;
+    newest = std::max(newest, *index);
   }
 }
 

@@ -33,14 +33,15 @@ struct Rule {
   bool explains_itself = false;    ///< The check's own message already explains the cause.
 };
 
-constexpr std::array<Rule, 12> rules = {{
+constexpr std::array<Rule, 13> rules = {{
     {"check", "your invariant must hold after every command", Symptom::failed_check},
     {"D8", "all replicas must give the same replies and have the same state", Symptom::difference},
     {"P3", "a machine that loads a snapshot must have the state that was saved",
      Symptom::difference},
     {"fail-stop", "a replica must keep running, so its machine must not throw", Symptom::exception},
     {"recovery", "a node must be able to start again", Symptom::exception},
-    {"upgrade", "no node may get what its release cannot read, so use execute_at_version()", {}},
+    {"upgrade", "no node may get what its release cannot read", {}, true},
+    {"settings", "the fields of a test must fit together", {}, true},
     {"changed", "all replicas must have the same state, which only apply() may change", {}},
     {"D6", "a request must be executed once, and its retries must get the same reply", {}},
     {"D9", "what clients read and write must be linearizable", {}},
@@ -104,6 +105,28 @@ std::string releases_in_cluster(const Transcript& transcript, const Subject& sub
   return parts.empty() ? "" : "  " + joined(parts) + '\n';
 }
 
+/// Names the step of the guide that keeps such data from the earlier release.
+std::string upgrade_advice(Handed too_new, const Subject& subject) {
+  const auto step = [](const char* number) {
+    return std::string("see step ") + number + " of \"Upgrading a state machine\" in the guide.\n";
+  };
+  if (subject.machine_version == 1) {
+    return step("1") + "  Increase machine_version, in GroupOptions and in the Subject.\n";
+  }
+  if (too_new == Handed::command) {
+    return step("3") +
+           "  Propose a new command with execute_at_version(), and return its version from\n"
+           "  Subject::version_of.\n";
+  }
+  if (too_new == Handed::snapshot) {
+    return step("4") +
+           "  Write snapshots in the old format until apply() has seen the new version.\n";
+  }
+  return step("4") +
+         "  Keep the store in the old format until apply() has seen the new version.\n"
+         "  If no node will ever be downgraded, set Subject::upgrades_one_way instead.\n";
+}
+
 /// Returns hints at a violation's cause, taken from the full cluster run. Used when no minimal
 /// example reproduces the violation.
 std::string clues_in_cluster(const Summary::Violation& violation, const Transcript& transcript) {
@@ -154,6 +177,12 @@ void explain(Summary::Violation& violation, const Transcript& transcript, const 
   violation.explanation =
       place_in_cluster(transcript, subject) + releases_in_cluster(transcript, subject);
   const std::optional<Symptom> symptom = rule_of(violation).symptom;
+  if (transcript.too_new && violation.invariant == "upgrade") {
+    violation.explanation += "\nTo mend it, " + upgrade_advice(*transcript.too_new, subject);
+  } else if (transcript.too_new && symptom == Symptom::exception) {
+    violation.explanation +=
+        "\nIf only the earlier release fails, " + upgrade_advice(*transcript.too_new, subject);
+  }
   if (!symptom) return;
   const std::optional<Reduced> reduced = reduce(transcript, *symptom, subject);
   if (!reduced) {

@@ -9,6 +9,7 @@
 
 #include "core/random.hpp"
 #include "sandbox/wait.hpp"
+#include "sim/faults/releases.hpp"
 
 namespace raft::sim {
 namespace {
@@ -95,7 +96,7 @@ class Reducer {
     }
     const bool has_two_releases = subject_.machine_version > 1 &&
                                   !transcript_.runs_earlier.empty() &&
-                                  (subject_.earlier_machine || subject_.earlier_durable_machine);
+                                  has_earlier_machine(subject_);
     // A failure that depends on chance may need several attempts.
     for (const std::size_t attempts : {std::size_t{1}, reruns_max}) {
       attempts_ = attempts;

@@ -1,5 +1,6 @@
 #include "sim/explain/trial.hpp"
 
+#include <algorithm>
 #include <chrono>
 #include <exception>
 #include <memory>
@@ -11,6 +12,7 @@
 #include "sandbox/date.hpp"
 #include "sandbox/folder.hpp"
 #include "sandbox/wait.hpp"
+#include "sim/faults/releases.hpp"
 #include "sim/machine/observed_machine.hpp"
 
 namespace raft::sim {
@@ -33,6 +35,7 @@ class FreshMachine {
         subject_(subject),
         result_(result) {}
 
+  StateMachine& machine() { return *machine_; }
   char name() const { return name_; }
   bool is_earlier() const { return is_earlier_; }
   bool can_run(const RecordedCommand& command) const {
@@ -302,6 +305,49 @@ class ExampleRun {
   bool has_stepped_ = false;
 };
 
+/// Replays the transcript on a fresh machine and runs Subject::check after every command. Returns
+/// the message of the first failed check, and records its log index in `transcript`.
+///
+/// This covers states that the simulated cluster leaves unchecked when a durable machine commits
+/// several commands at once.
+std::optional<std::string> check_each_command(Transcript& transcript, const Subject& subject) {
+  if (!subject.durable_machine || !subject.check) return std::nullopt;
+  const Example all = example_of_all(transcript);
+  const TrialResult result = run_trial(all, Symptom::failed_check, subject);
+  if (!result.has_failed()) return std::nullopt;
+  const Index at = result.steps.empty() ? Index{} : result.steps.back().command->index;
+  transcript.failed_check = {NodeId{}, at};
+  return result.text;
+}
+
+/// Lets the new release apply the commands from before the version rose, and the earlier release
+/// load its snapshot. Describes the failure, if any. Few runs transfer such a snapshot themselves.
+std::optional<std::string> check_earlier_loading(Transcript& transcript, const Subject& subject) {
+  if (transcript.runs_earlier.empty() || !has_earlier_machine(subject)) return std::nullopt;
+  const std::uint32_t earlier_version = std::max(subject.machine_version - 1, 1U);
+  TrialResult result;
+  FreshMachine upgraded('A', false, subject, result);
+  Index last;
+  try {
+    upgraded.open();
+    for (const auto& [index, command] : transcript.commands) {
+      if (command.version.machine > earlier_version) break;
+      upgraded.apply(command);
+      last = index;
+    }
+    upgraded.commit();
+  } catch (const std::exception& error) {
+    return "the new release fails on the earlier one's log, in " + result.call + ": " +
+           error.what();
+  }
+  if (last == Index{}) return std::nullopt;
+  const auto wrong = check_loading({upgraded.machine(), true, last}, subject);
+  // A snapshot that the new release cannot load either is no mistake in the upgrade.
+  if (!wrong || check_loading({upgraded.machine(), false, last}, subject)) return std::nullopt;
+  transcript.too_new = Handed::snapshot;
+  return "the earlier release loads a snapshot of the new one, and " + *wrong;
+}
+
 }  // namespace
 
 TrialResult run_trial(const Example& example, Symptom symptom, const Subject& subject) {
@@ -314,13 +360,15 @@ Example example_of_all(const Transcript& transcript) {
   return example;
 }
 
-std::optional<std::string> check_each_command(Transcript& transcript, const Subject& subject) {
-  const Example all = example_of_all(transcript);
-  const TrialResult result = run_trial(all, Symptom::failed_check, subject);
-  if (!result.has_failed()) return std::nullopt;
-  const Index at = result.steps.empty() ? Index{} : result.steps.back().command->index;
-  transcript.failed_check = {NodeId{}, at};
-  return result.text;
+std::optional<Summary::Violation> check_on_fresh_machines(Transcript& transcript,
+                                                          const Subject& subject) {
+  if (auto wrong = check_each_command(transcript, subject)) {
+    return Summary::Violation{.invariant = "check", .what = *std::move(wrong)};
+  }
+  if (auto wrong = check_earlier_loading(transcript, subject)) {
+    return Summary::Violation{.invariant = "upgrade", .what = *std::move(wrong)};
+  }
+  return std::nullopt;
 }
 
 std::optional<std::string> check_loading(const SavedState& saved, const Subject& subject) {

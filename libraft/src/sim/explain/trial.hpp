@@ -79,23 +79,21 @@ TrialResult run_trial(const Example& example, Symptom symptom, const Subject& su
 /// Returns an example that runs all commands of the transcript on machine A only.
 Example example_of_all(const Transcript& transcript);
 
-/// Replays the transcript on a fresh machine and runs Subject::check after every command. Returns
-/// the message of the first failed check, and records its log index in `transcript`.
-///
-/// This covers states that the simulated cluster leaves unchecked when a durable machine commits
-/// several commands at once.
-std::optional<std::string> check_each_command(Transcript& transcript, const Subject& subject);
+/// Runs the checks that follow a run without a violation, and notes in `transcript` what a report
+/// needs. The result has no seed.
+std::optional<Summary::Violation> check_on_fresh_machines(Transcript& transcript,
+                                                          const Subject& subject);
 
 /// A running machine, and the metadata that would accompany its snapshot.
 struct SavedState {
   StateMachine& machine;
-  bool is_earlier = false;
+  bool is_earlier = false;  ///< The earlier release is to load the state.
   Index last;
   std::vector<MetaRecord> meta{};  ///< Empty unless the machine is durable.
 };
 
-/// Loads the state into a fresh machine of the same release. Returns an error description if the
-/// load fails or the two machines then differ.
+/// Loads the state into a fresh machine. Returns an error description if the load fails or the two
+/// machines then differ.
 std::optional<std::string> check_loading(const SavedState& saved, const Subject& subject);
 
 }  // namespace raft::sim

@@ -45,7 +45,7 @@ void damage_state(World& world, NodeId id, GroupId group, bool is_unreadable) {
   damage.has_struck = true;
   damage.is_unreadable = is_unreadable;
   if (!is_unreadable) {
-    damage.flaw = static_cast<std::uint64_t>(world.now().count());
+    damage.own_flaw = damage.flaw = static_cast<std::uint64_t>(world.now().count());
     node.process->group(group)->observed().spoil(damage.flaw);
   }
   world.happened(id, is_unreadable ? "state becomes unreadable" : "state becomes wrong");

@@ -20,6 +20,7 @@ struct Damage {
   /// A number that stands for silent corruption, or 0 for none. Like real corruption, it changes
   /// the results of reads, and is saved in snapshots and stores. See ObservedMachine::flaw().
   std::uint64_t flaw = 0;
+  std::uint64_t own_flaw = 0;  ///< The last flaw that was injected here, and so is no copy.
   /// The value of `flaw` for which the replica was found corrupt. Serving a read with this flaw is
   /// a violation. Set only after the replica has had time to persist the finding, since a crash
   /// before then may make the replica forget it.

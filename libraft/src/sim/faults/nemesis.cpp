@@ -116,6 +116,7 @@ void Nemesis::perform(const Action& action, GroupId group) {
       return move(action, node);
     case ActionKind::upgrade:
     case ActionKind::downgrade:
+      if (action.kind == ActionKind::downgrade && world_.subject().upgrades_one_way) return;
       world_.install_release(node, action.kind == ActionKind::downgrade);
       return start_later(node, millis);
     case ActionKind::rot:

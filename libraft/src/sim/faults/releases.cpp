@@ -7,6 +7,11 @@
 
 namespace raft::sim {
 
+bool has_earlier_machine(const Subject& subject) {
+  return subject.durable_machine ? bool{subject.earlier_durable_machine}
+                                 : bool{subject.earlier_machine};
+}
+
 ClusterVersion newer_release(const Subject& subject) {
   return {newest_library_version, subject.machine_version};
 }

@@ -7,6 +7,9 @@
 
 namespace raft::sim {
 
+/// Whether the earlier release has a machine of its own. Otherwise it runs the new release's.
+bool has_earlier_machine(const Subject& subject);
+
 /// Returns the highest cluster version supported by the newer release in a simulated upgrade.
 ClusterVersion newer_release(const Subject& subject);
 /// Returns the highest cluster version supported by the older release in a simulated upgrade.

@@ -6,6 +6,7 @@
 #include <string>
 #include <utility>
 
+#include "sim/machine/register_machine.hpp"
 #include "sim/world/world.hpp"
 
 namespace raft::sim {
@@ -16,6 +17,12 @@ std::string name_of_call(MachineCall call) {
       "apply",   "commit",    "capture",         "reading a capture",
       "restore", "load_meta", "request_durable", "quarantine_state"};
   return names.at(static_cast<std::size_t>(call));
+}
+
+/// Returns what a machine has not understood if this call fails.
+Handed handed_to(std::string_view call) {
+  if (call == "load_meta()") return Handed::store;
+  return call == "restore()" || call == "on_restored()" ? Handed::snapshot : Handed::command;
 }
 
 /// Returns the first bytes of a snapshot, and then fails with an error or an exception.
@@ -93,10 +100,32 @@ class FaultyMachine::Port : public Base {
   auto named(const char* name, Call call) const {
     try {
       return call();
+    } catch (const UndeclaredCommand&) {
+      throw;
+    } catch (const NewerFormat& error) {
+      failed(name, {Errc::newer_format, error.what()});
+      throw;
     } catch (const std::exception& error) {
       owner_.world_.transcript(owner_.group_).throwing_calls[error.what()] = name;
+      failed(name, {Errc::machine_failed, error.what()});
       throw;
     }
+  }
+  /// The same for a call that can also return an error.
+  template <class Call>
+  auto fallible(const char* name, Call call) const {
+    auto result = named(name, call);
+    if (!result) failed(name, result.error());
+    return result;
+  }
+  void failed(std::string_view name, Error why) const {
+    World& world = owner_.world_;
+    const auto& commands = world.transcript(owner_.group_).commands;
+    if (const auto last = commands.find(owner_.reached_);
+        name == "apply()" && last != commands.end()) {
+      why.detail += " (command " + one_line(described(world.subject(), last->second.bytes)) + ")";
+    }
+    world.judge_earlier_machine(owner_.node_, owner_.group_, handed_to(name), why);
   }
 
   /// `after_refusal` is the machine's state if the restore fails for lack of disk space.
@@ -108,7 +137,7 @@ class FaultyMachine::Port : public Base {
       return refused;
     }
     ++owner_.restores_;
-    Result<void> restored = named("restore()", restore);
+    Result<void> restored = fallible("restore()", restore);
     owner_.state_ = restored ? State::restored : after_refusal;
     if (restored) owner_.unwritten_.clear();
     return restored;
@@ -142,7 +171,7 @@ class FaultyMachine::DurablePort final : public Port<DurableStateMachine> {
       owner_.require(owner_.unwritten_.empty(), "repeats a commit without all of its records");
     }
     Result<void> result = owner_.refusal(MachineCall::commit);
-    if (result) result = named("commit()", [&] { return inner_.commit(applied, meta); });
+    if (result) result = fallible("commit()", [&] { return inner_.commit(applied, meta); });
     if (result) {
       owner_.state_ = State::whole;
     } else if (result.code() == Errc::storage_full) {
@@ -178,7 +207,7 @@ class FaultyMachine::DurablePort final : public Port<DurableStateMachine> {
     if (const auto failed = owner_.error_if_due(MachineCall::load_meta); !failed) {
       return failed.error();
     }
-    return named("load_meta()", [&] { return inner_.load_meta(); });
+    return fallible("load_meta()", [&] { return inner_.load_meta(); });
   }
   void request_durable(Index upto) override {
     owner_.throw_if_due(MachineCall::request_durable);

@@ -51,8 +51,10 @@ Bytes key_of(std::uint64_t number) { return "k" + std::to_string(number); }
 }  // namespace
 
 Bytes RegisterMachine::apply(const AppliedEntry& entry) {
-  if (version_ < 2 && kind_of_command(entry.command) != CommandKind::of_version_1) {
-    throw NewerFormat("this kind of command");
+  if (version_ < 2) {
+    const CommandKind kind = kind_of_command(entry.command);
+    if (kind == CommandKind::undeclared) throw UndeclaredCommand("this kind of command");
+    if (kind != CommandKind::of_version_1) throw NewerFormat("this kind of command");
   }
   std::optional<Registers::Set> set = decode(entry.command);
   if (!set) return "not a command";

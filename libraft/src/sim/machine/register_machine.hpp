@@ -10,6 +10,12 @@
 
 namespace raft::sim {
 
+/// Version 1 throws this for a command that was proposed without its version on purpose. Such
+/// commands test that libraft stops the replica, so they are no mistake in the upgrade.
+struct UndeclaredCommand final : NewerFormat {
+  using NewerFormat::NewerFormat;
+};
+
 class RegisterMachine final : public StateMachine {
  public:
   explicit RegisterMachine(std::uint32_t version) : version_(version) {}

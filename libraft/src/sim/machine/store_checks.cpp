@@ -109,6 +109,12 @@ std::optional<Breach> check_records(const Store& store, Index applied, const Sto
 }
 
 std::optional<Breach> check_durable_index(Index durable, Index applied, const Crash& crash) {
+  if (durable < crash.promised) {
+    return Breach{"S3", "opens with a durable_index() that has fallen",
+                  "  after " + crash.when + ", durable_index() returns " + to_string(durable) +
+                      ", but it has returned " + to_string(crash.promised) + " before" +
+                      "\n  so sync the store when it opens, and return its last index\n"};
+  }
   if (durable <= applied) return std::nullopt;
   return Breach{"S3", "opens with a durable_index() that is ahead of its data",
                 "  after " + crash.when + ", durable_index() returns " + to_string(durable) +

@@ -3,6 +3,7 @@
 // nondeterministic.
 #pragma once
 
+#include <cstdint>
 #include <map>
 #include <optional>
 #include <set>
@@ -29,6 +30,9 @@ struct RecordedCommand {
 
   AppliedEntry entry() const { return {index, term, time, bytes, version}; }
 };
+
+/// What a machine of the earlier release can get from the new release.
+enum class Handed : std::uint8_t { command, snapshot, store };
 
 struct Transcript {
   /// A command, and the reply that its client received.
@@ -64,6 +68,8 @@ struct Transcript {
   std::set<Bytes> fresh_commands;
   /// Maps an exception's message to the name of the state machine's function that threw it.
   std::map<std::string, std::string> throwing_calls;
+  /// What a machine of the earlier release has failed on, before the cluster's version rose.
+  std::optional<Handed> too_new;
 };
 
 /// Returns the text that Subject::describe gives for `command` or, in the second overload, for

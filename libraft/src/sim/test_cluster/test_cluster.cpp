@@ -11,6 +11,7 @@
 
 #include "replica/host/options_check.hpp"
 #include "sim/report/trace_text.hpp"
+#include "sim/run/settings.hpp"
 #include "sim/test_cluster/fault_injector.hpp"
 #include "sim/test_cluster/progress.hpp"
 #include "sim/test_cluster/simulated_port.hpp"
@@ -20,7 +21,7 @@ namespace raft::sim {
 namespace {
 
 Subject with_version(Subject subject, const TestOptions& options) {
-  subject.machine_version = std::max(subject.machine_version, options.group.machine_version);
+  if (subject.machine_version <= 1) subject.machine_version = options.group.machine_version;
   return subject;
 }
 
@@ -138,8 +139,12 @@ TestCluster::Impl::Impl(Subject given, std::uint64_t seed, const TestOptions& ch
       world(calm_profile(subject, seed, chosen), subject, trace, effects,
             subject.durable_machine ? &comparison : nullptr),
       random(seed * 16) {
-  require(subject.machine || subject.durable_machine,
-          "Subject::machine or Subject::durable_machine is needed");
+  if (const auto why = objection_to_machines(subject, options.starts_earlier)) fail(*why);
+  const GroupOptions& group = options.group;
+  require(group.machine_version == 1 || group.machine_version == subject.machine_version,
+          "TestOptions::group.machine_version contradicts Subject::machine_version");
+  require(!group.founding.from_store && group.founding.backup.empty(),
+          "TestOptions::group.founding has from_store or backup, which only real nodes can test");
   require(options.nodes > 0, "TestOptions::nodes must be at least 1");
   require(!options.starts_earlier || subject.machine_version > 1,
           "TestOptions::starts_earlier needs a Subject::machine_version above 1");

@@ -38,10 +38,9 @@ void Verdict::check_tasks_have_run(const Tasks& tasks) {
 
 void Verdict::check_machines() {
   if (!is_violated()) compare_machines();
-  const Subject& subject = world_.subject();
-  if (is_violated() || !subject.durable_machine || !subject.check) return;
-  const auto wrong = check_each_command(world_.transcript({}), subject);
-  if (wrong) world_.violated({}, "check", *wrong);
+  if (is_violated()) return;
+  const auto found = check_on_fresh_machines(world_.transcript({}), world_.subject());
+  if (found) world_.checkers().violated(found->invariant, found->what);
 }
 
 void Verdict::check_loading() {
@@ -72,9 +71,8 @@ void Verdict::check_loading() {
                   "a fresh machine that loads the state of " + node_name(newest) + " " + *wrong);
 }
 
-/// Reports a violation if a node running the earlier release has stopped on data from the newer
-/// one. TestCluster needs its own check for this. The simulator's World accepts such a stop,
-/// because randomized runs cause it on purpose by downgrading nodes.
+/// Reports a violation if a node running the earlier release has stopped as too old. The World
+/// accepts that once the version has risen, because a search downgrades nodes at any time.
 void Verdict::check_earlier_nodes() {
   if (!world_.profile().has(Fault::upgrade)) return;
   for (const NodeId id : world_.ids()) {
@@ -93,6 +91,7 @@ const std::string* Verdict::report() {
   const Violation& found = *world_.checkers().violation();
   Summary::Violation violation{world_.profile().seed,
                                as_rule_of_application(found.invariant, world_), found.what};
+  if (found.invariant == "U2") world_.transcript({}).too_new = Handed::command;
   // Skip the analysis of the state machine if a task threw or Subject::check failed. The cause may
   // be a wrong command from the test, not a bug in the state machine.
   if (found.invariant != task_failure && found.invariant != "check") {

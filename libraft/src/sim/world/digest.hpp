@@ -4,12 +4,11 @@
 #include <cstdint>
 
 #include <libraft/types.hpp>
-#include "util/crc32c.hpp"
+#include "sim/checkers/fingerprint.hpp"
 
 namespace raft::sim {
 
-inline std::uint64_t digest_of(BytesView bytes) {
-  return (std::uint64_t{util::crc32c(bytes, 1)} << 32) | util::crc32c(bytes);
-}
+/// It is no CRC, which has one value for all records of one length that end with their own CRC.
+inline std::uint64_t digest_of(BytesView bytes) { return Fingerprint().mix(bytes).value(); }
 
 }  // namespace raft::sim

@@ -173,6 +173,7 @@ std::unique_ptr<StateMachine> GroupLife::open_machine() {
   auto made = make_machine(store != nullptr ? store->folder->path() : std::string());
   if (made) return *std::move(made);
   machine_opened_ = made.error();
+  world_.judge_earlier_machine(node_, id_, Handed::store, made.error());
   return nullptr;
 }
 
@@ -232,11 +233,13 @@ void GroupLife::opened() {
   view_of_disk.recovered(*recovered);
   checkers_.life_begins(view(), world_.now());
   committed_at_start_ = recovered->hard_state.commit;
-  node_.damage[id_].flaw = observed_.flaw();
+  Damage& damage = node_.damage[id_];
+  damage.flaw = observed_.flaw();
+  // The start may have restored a peer's snapshot that arrived just before the replica stopped.
+  if (damage.flaw != 0) world_.saw_flaw(id_, damage.flaw != damage.own_flaw);
   tell_restorable();
   // A snapshot that has rotted or is lost was sound when the log was shortened for it.
-  if (node_.has_rotten_file || node_.damage[id_].has_struck)
-    checkers_.restorable(node_.id, base.last.index);
+  if (node_.has_rotten_file || damage.has_struck) checkers_.restorable(node_.id, base.last.index);
 }
 
 void GroupLife::tick() {

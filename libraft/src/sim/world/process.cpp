@@ -100,6 +100,7 @@ class Process::WatchedHost final : public replica::Host {
                             std::holds_alternative<HeartbeatReply>(message.body);
     if (is_dropped) return Host::received(id, message);
     group->gets(message);
+    process_.conduct_.gets(id, group->replica()->core(), message);
     Host::received(id, message);
     group->has_got(message);
   }
@@ -142,6 +143,7 @@ class Process::WatchedTransport final : public SimulatedTransport {
                                   {message.to.value, message.term.value, message.body.index()},
                                   [&] { return text_of(group, describe(message)); });
     process_.groups_.at(group)->sends(message);
+    process_.conduct_.sends(group, message);
     process_.has_unsent_ = true;
     SimulatedTransport::send(group, message);
   }

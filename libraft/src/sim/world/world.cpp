@@ -278,7 +278,8 @@ void World::check_files(const Node& node) {
       const auto parsed = storage::parse_snapshot_name(name, group);
       if (!parsed || parsed->kind != storage::SnapshotName::Kind::complete) continue;
       const auto found = storage::verify_snapshot(files, name);
-      judged.checkers.snapshot_file(node.id, found ? std::optional(*found) : std::nullopt);
+      judged.checkers.snapshot_file(node.id, found ? std::optional(*found) : std::nullopt,
+                                    *files.look_at(name));
     }
   }
   node.disk->faults().set_observed(false);
@@ -402,14 +403,6 @@ void World::install_release(NodeId id, bool is_old) {
 
 ClusterVersion World::release_of(const Node& node) const {
   return node.old_since ? earlier_release(subject_, profile_) : newer_release(subject_);
-}
-
-// A node of libraft's version 1 that asks to join is refused with invalid_argument.
-bool World::is_too_old(const Node& node) const {
-  return node.old_since && std::ranges::any_of(node.failures, [](const auto& failure) {
-           const Errc code = failure.second.code;
-           return code == Errc::newer_format || code == Errc::invalid_argument;
-         });
 }
 
 bool World::is_up(NodeId id) const {

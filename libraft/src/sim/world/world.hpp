@@ -94,6 +94,9 @@ class World {
   ClusterVersion release_of(const Node& node) const;
   /// Whether it runs the earlier release, and has failed because of that.
   bool is_too_old(const Node& node) const;
+  /// The user's machine has failed on what it was handed. If it is the earlier release's, and calls
+  /// that too new before the cluster's version has risen, the upgrade is wrong.
+  void judge_earlier_machine(const Node& node, GroupId group, Handed handed, const Error& why);
   /// An empty directory under the same id.
   void wipe(NodeId id);
   /// The directory is as it was in an earlier life. False: there is no such copy.

@@ -4,9 +4,36 @@
 #include <chrono>
 #include <utility>
 
+#include "sim/faults/releases.hpp"
 #include "sim/world/world.hpp"
 
 namespace raft::sim {
+namespace {
+
+// A node of libraft's version 1 that asks to join is refused with invalid_argument.
+bool means_too_old(const Error& why) {
+  return why.code == Errc::newer_format || why.code == Errc::invalid_argument;
+}
+
+}  // namespace
+
+bool World::is_too_old(const Node& node) const {
+  const auto says_so = [](const auto& failure) { return means_too_old(failure.second); };
+  return node.old_since && std::ranges::any_of(node.failures, says_so);
+}
+
+void World::judge_earlier_machine(const Node& node, GroupId group, Handed handed,
+                                  const Error& why) {
+  if (!node.old_since || !has_earlier_machine(subject_) || checkers(group).violation()) return;
+  const MembershipPtr committed = checkers(group).membership().membership;
+  if (committed && committed->version.machine > release_of(node).machine) return;
+  // The simulated store of a volatile machine holds that machine's snapshots.
+  if (handed == Handed::store && !subject_.durable_machine) handed = Handed::snapshot;
+  transcript(group).too_new = handed;
+  if (!means_too_old(why)) return;  // judge_failure() or judge_start() reports it.
+  violated(group, "upgrade",
+           node_name(node.id) + " runs the earlier release, and stops: " + why.detail);
+}
 
 /// Checks that each new replica failure on the node is explained by something the simulator did,
 /// such as injecting a fault.
