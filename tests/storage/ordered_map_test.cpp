@@ -5,6 +5,8 @@
 #include <catch2/catch.hpp>
 #include <map>
 
+#include <rocksdb/perf_context.h>
+
 #include "random.hpp"
 #include "temporary_folder.hpp"
 
@@ -175,6 +177,59 @@ TEST_CASE("random walks between writes visit what a map holds", "[storage][map]"
       model.erase(one);
     }
     if (random.one_in(10)) under.settle();
+  }
+}
+
+// Catches the deletion of a prefix whose time grows with the square of its keys.
+TEST_CASE("walks pass over an erased key about once, also beside writes", "[storage][map]") {
+  constexpr std::uint64_t keys = 4000;
+  const auto name = [](std::uint64_t number) { return "p" + std::to_string(10'000 + number); };
+  UnderTest under(true);
+  for (std::uint64_t key = 0; key < keys; ++key) under.put(name(key), "");
+  Random random(5);
+  rocksdb::SetPerfLevel(rocksdb::kEnableCount);
+  rocksdb::get_perf_context()->Reset();
+  std::vector<Bytes> seen;
+  do {
+    for (int write = 0; write < 5; ++write) under.put(name(random.below(keys)), "");
+    under.settle();
+    const Bytes elsewhere = "q" + name(random.below(keys));
+    under.map->walk({elsewhere}, [](BytesView, BytesView) { return false; });
+    seen.clear();
+    under.map->walk({"p"}, [&](BytesView key, BytesView) {
+      seen.emplace_back(key);
+      return seen.size() < 100;
+    });
+    for (const Bytes& key : seen) under.erase(key);
+  } while (seen.size() == 100);
+  const std::uint64_t passed = rocksdb::get_perf_context()->internal_delete_skipped_count;
+  CHECK(passed > keys / 2);
+  CHECK(passed < 2 * keys);
+  under.settle();
+  CHECK(under.keys({}).empty());
+}
+
+// Would catch a map that forgets some of them, when they are too many to remember.
+TEST_CASE("walks find all keys that are put where there were none", "[storage][map]") {
+  UnderTest under(GENERATE(false, true));
+  Random random(3);
+  Content model;
+  for (int round = 0; round < 12; ++round) {
+    for (const Bytes& prefix : {std::to_string(random.below(10)), Bytes()}) {
+      Content seen;
+      under.map->walk({prefix}, [&](BytesView key, BytesView value) {
+        return seen.emplace(key, value).second;
+      });
+      REQUIRE(seen == Content(model.lower_bound(prefix), model.lower_bound(prefix + '~')));
+    }
+    for (int write = 0; write < 600; ++write) {
+      const Bytes key = std::to_string(random.below(3000));
+      under.put(key, model[key] = std::to_string(round));
+      if (!random.one_in(3)) continue;
+      under.erase(key);
+      model.erase(key);
+    }
+    if (random.one_in(2)) under.settle();
   }
 }
 

@@ -126,7 +126,7 @@ class DiskMap final : public DurableMap {
   }
 
   void put(BytesView value) override { fail(staged_.put(key_, value)); }
-  void erase() override { fail(staged_.batch().Delete(key_)); }
+  void erase() override { fail(staged_.erase(key_)); }
 
   void walk(const Range& range, const Visitor& visit) override {
     fail(visit_all(MapScan(*database_, generation_, range, nullptr, &staged_), visit));

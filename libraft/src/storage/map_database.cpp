@@ -637,28 +637,42 @@ Result<void> MapDatabase::flush_beside_writer() const {
 }
 
 rocksdb::Status StagedChanges::put(BytesView key, BytesView value) {
+  constexpr std::size_t gap_keys_max = 1024;
   for (Gap& gap : gaps_) {
-    if (gap.holds(key)) gap.to = key;
+    if (!gap.holds(key)) continue;
+    gap.keys.emplace(key);
+    if (gap.keys.size() > gap_keys_max)
+      gap.to = gap.keys.extract(std::prev(gap.keys.end())).value();
   }
   return batch_.Put(to_slice(key), to_slice(value));
 }
 
+rocksdb::Status StagedChanges::erase(BytesView key) {
+  for (Gap& gap : gaps_) {
+    if (const auto found = gap.keys.find(key); found != gap.keys.end()) gap.keys.erase(found);
+  }
+  return batch_.Delete(to_slice(key));
+}
+
+bool StagedChanges::is_in_gap(BytesView key) const {
+  return std::ranges::any_of(gaps_, [key](const Gap& gap) { return gap.holds(key); });
+}
+
 BytesView StagedChanges::skip_gap(BytesView from) const {
   for (const Gap& gap : gaps_) {
-    if (gap.holds(from)) return gap.to;
+    if (!gap.holds(from)) continue;
+    const auto key = gap.keys.lower_bound(from);
+    return key != gap.keys.end() ? *key : gap.to;
   }
   return from;
 }
 
 void StagedChanges::add_gap(BytesView from, BytesView to) {
-  for (Gap& gap : gaps_) {
-    if (gap.holds(from) || gap.to == from) {
-      if (gap.to < to) gap.to = to;
-      return;
-    }
-  }
-  gaps_[oldest_] = {Bytes(from), Bytes(to)};
-  oldest_ = (oldest_ + 1) % gaps_.size();
+  auto gap = std::ranges::find_if(
+      gaps_, [from](const Gap& one) { return one.holds(from) || one.to == from; });
+  if (gap == gaps_.end()) *--gap = {Bytes(from), Bytes(to)};
+  if (gap->to < to) gap->to = to;
+  std::rotate(gaps_.begin(), gap, std::next(gap));
 }
 
 void StagedChanges::clear() {
@@ -668,7 +682,8 @@ void StagedChanges::clear() {
 
 MapScan::MapScan(const MapDatabase& database, BytesView generation, const OrderedMap::Range& range,
                  const rocksdb::Snapshot* snapshot, StagedChanges* staged)
-    : prefix_(Bytes(generation).append(range.prefix)),
+    : staged_(staged),
+      prefix_(Bytes(generation).append(range.prefix)),
       end_(end_of(prefix_)),
       end_slice_(to_slice(end_)),
       is_descending_(range.descending) {
@@ -684,14 +699,23 @@ MapScan::MapScan(const MapDatabase& database, BytesView generation, const Ordere
   Bytes from = range.after ? Bytes(generation).append(*range.after) : prefix_;
   if (!is_descending_) {
     if (range.after) from.push_back('\0');  // The next possible key.
-    at_->Seek(to_slice(staged != nullptr ? staged->skip_gap(from) : from));
-    if (staged != nullptr && at_->status().ok()) {
-      staged->add_gap(from, valid() ? to_view(at_->key()) : end_);
-    }
+    seek(from);
     return;
   }
   range.after ? at_->SeekForPrev(from) : at_->SeekToLast();
   if (range.after && at_->Valid() && to_view(at_->key()) == from) next();
+}
+
+void MapScan::next() {
+  if (is_descending_) return at_->Prev();
+  if (staged_ == nullptr || !staged_->is_in_gap(to_view(at_->key()))) return at_->Next();
+  seek(at_->key().ToString() + '\0');
+}
+
+void MapScan::seek(BytesView from) {
+  if (staged_ == nullptr) return at_->Seek(to_slice(from));
+  at_->Seek(to_slice(staged_->skip_gap(from)));
+  if (at_->status().ok()) staged_->add_gap(from, valid() ? to_view(at_->key()) : end_);
 }
 
 }  // namespace raft::storage

@@ -148,6 +148,8 @@ class StagedChanges {
   rocksdb::WriteBatchWithIndex& batch() { return batch_; }
 
   rocksdb::Status put(BytesView key, BytesView value);
+  rocksdb::Status erase(BytesView key);
+  bool is_in_gap(BytesView key) const;
   /// The first place at or behind `from` where a key may be.
   BytesView skip_gap(BytesView from) const;
   /// A scan from `from` has found nothing in front of `to`.
@@ -158,13 +160,16 @@ class StagedChanges {
   struct Gap {
     Bytes from;
     Bytes to;
+    /// The keys that were put into the gap since, and still exist. Clients keep writing to a prefix
+    /// while it is deleted, and one such key must not end the gap.
+    std::set<Bytes, std::less<>> keys{};
     bool holds(BytesView key) const { return from <= key && key < to; }
   };
 
   // A key that is written twice in one batch is found as it was written last.
   rocksdb::WriteBatchWithIndex batch_{rocksdb::BytewiseComparator(), 0, /*overwrite_key=*/true};
-  std::array<Gap, 4> gaps_;  // As many as there are places at which a machine removes keys.
-  std::size_t oldest_ = 0;
+  // As many as there are places at which a machine removes keys. The last one used comes first.
+  std::array<Gap, 4> gaps_;
 };
 
 /// Keys with a prefix, in the order of a range, from where that begins.
@@ -179,12 +184,15 @@ class MapScan {
   MapScan& operator=(const MapScan&) = delete;
 
   bool valid() const { return at_->Valid() && to_view(at_->key()).starts_with(prefix_); }
-  void next() { is_descending_ ? at_->Prev() : at_->Next(); }
+  void next();
   BytesView key() const { return to_view(at_->key()).substr(1); }
   BytesView value() const { return to_view(at_->value()); }
   rocksdb::Status status() const { return at_->status(); }
 
  private:
+  void seek(BytesView from);
+
+  StagedChanges* const staged_;
   const Bytes prefix_;
   const Bytes end_;
   const rocksdb::Slice end_slice_;
