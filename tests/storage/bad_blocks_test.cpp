@@ -38,6 +38,8 @@ class BadBlock {
   BadBlock& operator=(const BadBlock&) = delete;
 
   bool is_used_up() const { return failures_ <= 0; }
+  /// The reads of that byte that have succeeded.
+  int later_reads() const { return -failures_; }
 
   static ssize_t read(int descriptor, void* into, size_t bytes, off_t from) {
     BadBlock* const bad = present;
@@ -131,6 +133,26 @@ TEST_CASE("a read that fails once is repeated", "[storage][rocks][rot]") {
   check_done(map->scan({}, visit_all));
   CHECK(bad.is_used_up());
   CHECK_FALSE(map->damage());
+}
+
+// Each further read of a blob costs a restart as much as the first.
+TEST_CASE("a scan of the log reads a blob once, and passes over erased ones", "[storage][rocks]") {
+  const TemporaryFolder folder;
+  make_log(folder.path(), 1'000);
+  const fs::path blobs = newest(folder.path(), ".blob");
+  auto log = value_of(open_log(folder.path()));
+  storage::KvBatch batch;
+  batch.erase_range("8", "9");
+  check_done(log->write(batch, true));
+  if (GENERATE(false, true)) {  // A start moves the tombstone into a table.
+    log.reset();
+    log = value_of(open_log(folder.path()));
+  }
+  const BadBlock counted(blobs, EIO, 0);
+  int keys = 0;
+  check_done(log->scan({"", "~"}, [&](BytesView, BytesView) { return ++keys > 0; }));
+  CHECK(keys == 89);
+  CHECK(counted.later_reads() == 1);
 }
 
 TEST_CASE("a map whose list of files is unreadable is corrupt", "[storage][rocks][rot]") {

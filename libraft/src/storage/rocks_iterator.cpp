@@ -4,6 +4,7 @@
 #include "storage/rocks_iterator.hpp"
 
 #include <optional>
+#include <string>
 
 #include <rocksdb/snapshot.h>
 #include <rocksdb/table_properties.h>
@@ -74,12 +75,25 @@ class CheckedIterator final : public rocksdb::Iterator {
  private:
   void skip_erased(void (Iterator::*step)()) {
     for (; may_be_erased_ && Valid(); (*all_.*step)()) {
+      if (is_known_to_exist()) return;
       rocksdb::PinnableSlice value;
       const rocksdb::Status found = db_.Get(point_read_, db_.DefaultColumnFamily(), key(), &value);
       if (found.IsNotFound()) continue;
       status_ = found;
       return;
     }
+  }
+
+  // Tries without I/O, so that a blob which the iterator has just read and verified is not read
+  // again. RocksDB turns to a blob only after it has found that the key exists. For a table that is
+  // not open, it reports an empty value.
+  bool is_known_to_exist() {
+    rocksdb::ReadOptions cached = point_read_;
+    cached.read_tier = rocksdb::kBlockCacheTier;
+    rocksdb::PinnableSlice value;
+    const rocksdb::Status found = db_.Get(cached, db_.DefaultColumnFamily(), key(), &value);
+    if (found.ok()) return !value.empty();
+    return found.IsIncomplete() && found.ToString().find("Cannot read blob") != std::string::npos;
   }
 
   rocksdb::DB& db_;

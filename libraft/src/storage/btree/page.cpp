@@ -41,7 +41,7 @@ struct Page::Slot {
 
 namespace {
 
-// The page size, chosen so that a page plus malloc's header is 1 KiB. Larger pages are slower to
+// The page size, chosen so that a page plus glibc's header is 1 KiB. Larger pages are slower to
 // load, modify and copy.
 constexpr std::size_t page_bytes = 1016;
 // A new page is allocated with at most this many times the bytes that it needs. This saves memory
@@ -115,7 +115,7 @@ std::size_t common_length(BytesView one, BytesView other) {
 
 BlobPtr Blob::make(BytesView value) {
   BlobPtr blob(new (::operator new(sizeof(Blob) + value.size())) Blob);
-  std::ranges::copy(value, blob->bytes());
+  value.copy(blob->bytes(), value.size());  // With g++ 12, std::ranges::copy() goes byte by byte.
   return blob;
 }
 
@@ -140,7 +140,7 @@ PagePtr Page::make(std::size_t height, std::span<const Cell> cells) {
   PagePtr page = allocate({.capacity = static_cast<std::uint32_t>(capacity),
                            .prefix_bytes = static_cast<std::uint16_t>(prefix.size()),
                            .height = static_cast<std::uint8_t>(height)});
-  std::ranges::copy(prefix, page->bytes() + sizeof(Page));
+  prefix.copy(page->bytes() + sizeof(Page), prefix.size());
   for (const Cell& cell : cells) page->insert(page->size(), cell);
   return page;
 }
@@ -292,14 +292,15 @@ void Page::insert(std::size_t at, const Cell& cell) {
   all[at] = {head_of(rest), static_cast<std::uint32_t>(end - cell_bytes) & Slot::begin_mask,
              static_cast<std::uint32_t>(payload_bytes) & Slot::payload_mask, cell.blob != nullptr};
 
-  char* const payload = std::ranges::copy(rest, bytes() + end - cell_bytes).out;
+  rest.copy(bytes() + end - cell_bytes, rest.size());
+  char* const payload = bytes() + end - payload_bytes;
   if (cell.child != nullptr) {
     store(payload, cell.child);
   } else if (cell.blob != nullptr) {
     store(payload, cell.blob);
     store(payload + address_bytes, static_cast<std::uint32_t>(cell.value.size()));
   } else {
-    std::ranges::copy(cell.value, payload);
+    cell.value.copy(payload, payload_bytes);
   }
   retain_referenced(cell);
 }

@@ -22,8 +22,8 @@ void Rebuild::add_cells(const Page& page, std::size_t begin, std::size_t end) {
   char* next = keys_.emplace_front(key_bytes, '\0').data();
   for (std::size_t at = begin; at < end; ++at) {
     char* const key = next;
-    next = std::ranges::copy(page.prefix(), next).out;
-    next = std::ranges::copy(page.suffix(at), next).out;
+    next += page.prefix().copy(next, BytesView::npos);
+    next += page.suffix(at).copy(next, BytesView::npos);
     cells_.emplace_back(page.content(at)).key = {key, next};
   }
 }
