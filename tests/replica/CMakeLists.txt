@@ -41,6 +41,7 @@ raft_test(replica_parts_test QUICK SOURCES
   snapshot_transfer_test.cpp
   snapshot_window_test.cpp
   standing_test.cpp
+  start_progress_test.cpp
   status_test.cpp
   trust_test.cpp
   versions_test.cpp

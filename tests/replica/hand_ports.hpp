@@ -99,7 +99,7 @@ struct HandDriver final : replica::Driver {
 
 /// Runs no turns and has no connections.
 struct HandProcess final : replica::HostDriver {
-  Instant now() override { return time; }
+  Instant now() override { return time += per_look; }
   replica::Home home() const override { return {"here", "there", {}}; }
   Transport& transport() override { return reaches_nobody; }
   void wake() override { is_woken = true; }
@@ -108,6 +108,7 @@ struct HandProcess final : replica::HostDriver {
   void failed(GroupId, const Error&) override {}
 
   Instant time{std::chrono::hours(1)};
+  Duration per_look{0};  ///< How far each call of now() advances the time.
   HandTransport reaches_nobody;
   bool is_woken = false;
 };

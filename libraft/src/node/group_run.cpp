@@ -31,7 +31,7 @@ GroupRun::GroupRun(Node::Impl& node, const GroupOptions& options, MachinePtr mac
               {*machine_, storage_, worker_, store_, engine_, files_,
                seed_of(*node.directory().identity(), options.group, earlier_runs),
                [this](const std::string& path, const std::vector<Member>& founders) {
-                 return node::import_backup(path, founders, files_);
+                 return node::import_backup(path, founders, files_, hosted_.progress());
                },
                node::entry_after_skip}) {}
 

@@ -170,11 +170,12 @@ Result<void> recover_group(GroupId lost, GroupId fresh, StateMachine& state, Mem
 }
 
 Result<SnapshotMeta> import_backup(const std::string& path, const std::vector<Member>& founders,
-                                   storage::SnapshotFiles& files) {
+                                   storage::SnapshotFiles& files,
+                                   const util::ProgressLog& progress) {
   const auto folder = storage::PosixFiles::open_around(path);
   if (!folder) return folder.error();
   const std::string name = std::filesystem::path(path).filename();
-  const Result<SnapshotInfo> verified = storage::verify_snapshot(**folder, name);
+  const Result<SnapshotInfo> verified = storage::verify_snapshot(**folder, name, progress);
   if (!verified) return verified.error();
   Result<storage::SnapshotHead> head = storage::read_snapshot_head(**folder, name);
   if (!head) return head.error();
@@ -183,11 +184,13 @@ Result<SnapshotMeta> import_backup(const std::string& path, const std::vector<Me
   if (const auto none = files.recover([](EntryId) { return false; }); !none) return none.error();
   storage::SnapshotFiles::Contents contents(**folder, name, *std::move(head));
   const SnapshotMeta meta = first_snapshot(contents.meta(), Term{}, founders);
+  const util::ProgressLog::Step step{"copying the backup", verified->bytes, "bytes"};
   return files.write(meta, contents.head_records(), [&](std::size_t max) -> Result<Bytes> {
+    progress.report(step, step.total - contents.remaining());
     if (contents.remaining() > 0) return contents.read(max);
     // Verify the backup again after copying it. If the backup changed meanwhile, the copy's freshly
     // computed checksum would not reveal that.
-    const Result<SnapshotInfo> again = storage::verify_snapshot(**folder, name);
+    const Result<SnapshotInfo> again = storage::verify_snapshot(**folder, name, progress);
     if (!again) return again.error();
     if (storage::is_same_file(*again, *verified)) return Bytes();
     return Error{Errc::corrupt, "backup " + path + " has changed while it was read"};

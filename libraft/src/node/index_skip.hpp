@@ -42,6 +42,7 @@ Result<void> recover_group(GroupId lost, GroupId fresh, StateMachine& state, Mem
 /// snapshot's index and term come from entry_after_skip(). Fails with data_missing, corrupt,
 /// newer_format or a disk error; the error message includes the file name.
 Result<SnapshotMeta> import_backup(const std::string& path, const std::vector<Member>& founders,
-                                   storage::SnapshotFiles& files);
+                                   storage::SnapshotFiles& files,
+                                   const util::ProgressLog& progress);
 
 }  // namespace raft::node

@@ -95,7 +95,7 @@ struct LastHeartbeat {
 class Driver {
  public:
   virtual ~Driver() = default;
-  /// The present instant of CLOCK_BOOTTIME, or of the simulated clock; never cached.
+  /// The present instant of CLOCK_BOOTTIME, or of the simulated clock; never cached. Any thread.
   virtual Instant now() = 0;
   /// Asks for one more turn of the group, after the present one.
   virtual void wake(GroupId group) = 0;

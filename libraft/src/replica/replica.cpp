@@ -41,14 +41,16 @@ std::string reason_of(const core::Handover& handover) {
 
 Result<std::unique_ptr<Replica>> Replica::open(const Self& self, const GroupOptions& options,
                                                RecoveredLog recovered, StateMachine& machine,
-                                               const Ports& ports) {
+                                               const Ports& ports,
+                                               const util::ProgressLog& progress) {
   if (const Result<void> checked = check(options); !checked) return checked.error();
   const Result<void> fits = check_version(self.id, newest_version(options), recovered.version());
   if (!fits) return fits.error();
   auto own = std::make_unique<Machine>(machine);
   if (own->is_durable()) ports.files.set_state_on_disk();
   if (options.integrity.compare) ports.files.set_marks_copies();
-  auto first = lifecycle::first_state(*own, recovered, options, self.id, self.instance, ports);
+  auto first =
+      lifecycle::first_state(*own, recovered, options, self.id, self.instance, ports, progress);
   if (!first) return first.error();
   const bool has_state = std::holds_alternative<lifecycle::Serving>(first->condition);
   const SnapshotMeta applied =

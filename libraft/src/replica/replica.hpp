@@ -31,7 +31,8 @@ class Replica final : lifecycle::MachineRunner::Listener {
   /// machine; the detail says what to do.
   static Result<std::unique_ptr<Replica>> open(const Self& self, const GroupOptions& options,
                                                RecoveredLog recovered, StateMachine& machine,
-                                               const Ports& ports);
+                                               const Ports& ports,
+                                               const util::ProgressLog& progress = {});
   ~Replica();
 
   // --- requests; `done` is called exactly once. What needs a leader waits for one until its

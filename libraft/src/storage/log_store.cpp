@@ -169,7 +169,7 @@ bool is_erased(const KvEngine& engine, GroupId group) {
   return scanned && !has_log;
 }
 
-Result<RecoveredLog> LogStore::recover() {
+Result<RecoveredLog> LogStore::recover(const util::ProgressLog& progress) {
   std::optional<Error> wrong;
   records_.clear();
   RecoveredLog log = examine(
@@ -177,7 +177,7 @@ Result<RecoveredLog> LogStore::recover() {
         wrong = error;
         return false;
       },
-      records_);
+      records_, progress);
   if (wrong) return *std::move(wrong);
 
   first_ = log.base.last.index.next();
@@ -187,10 +187,11 @@ Result<RecoveredLog> LogStore::recover() {
 
 RecoveredLog LogStore::examine(const Finding& finding) const {
   Records records;
-  return examine(finding, records);
+  return examine(finding, records, {});
 }
 
-RecoveredLog LogStore::examine(const Finding& finding, Records& records) const {
+RecoveredLog LogStore::examine(const Finding& finding, Records& records,
+                               const util::ProgressLog& progress) const {
   RecoveredLog log;
   log.base.membership.membership = std::make_shared<const Membership>();
   const auto read = [&](const Bytes& key, auto decode, auto& into) {
@@ -213,8 +214,13 @@ RecoveredLog LogStore::examine(const Finding& finding, Records& records) const {
     goes_on = entry || finding(entry.error());
     return goes_on;
   });
+  // The log's end is not known yet, but the commit index is close to it.
+  const Index base = log.base.last.index;
+  const util::ProgressLog::Step step{
+      "checking the log", distance(base, std::max(base, log.hard_state.commit)), "entries"};
   const Result<void> scanned =
       scan_records(log.last.next(), Index{~std::uint64_t{0}}, [&](BytesView key, BytesView value) {
+        progress.report(step, distance(base, log.last));
         records.push_back(*entry_index(key));
         return entries.add(key, value);
       });

@@ -11,6 +11,7 @@
 #include <libraft/types.hpp>
 #include "protocol/durable.hpp"
 #include "storage/kv_engine.hpp"
+#include "util/progress_log.hpp"
 
 namespace raft::storage {
 
@@ -30,7 +31,7 @@ class LogStore {
   /// Reads and checks everything. A directory without this group gives an empty log: term 0, last
   /// 0, an empty membership. Errors: corrupt and newer_format name the key and say what is
   /// wrong with it.
-  Result<RecoveredLog> recover();
+  Result<RecoveredLog> recover(const util::ProgressLog& progress = {});
 
   /// Told what is wrong; false ends the reading.
   using Finding = std::function<bool(const Error&)>;
@@ -58,7 +59,8 @@ class LogStore {
  private:
   using Records = std::deque<Index>;
 
-  RecoveredLog examine(const Finding& finding, Records& records) const;
+  RecoveredLog examine(const Finding& finding, Records& records,
+                       const util::ProgressLog& progress) const;
   Result<void> scan_records(Index first, Index last, const KvEngine::Visit& visit) const;
   void stage_base(const SnapshotMeta& base, KvBatch& batch);
   void stage_entries(std::span<const EntryPtr> entries, KvBatch& batch);

@@ -115,7 +115,8 @@ Result<std::optional<EntryId>> SnapshotFiles::newest(const Predicate& belongs, I
   return newest ? std::optional(newest->parsed.last) : std::nullopt;
 }
 
-Result<std::optional<SnapshotInfo>> SnapshotFiles::recover(const Predicate& belongs, Index base) {
+Result<std::optional<SnapshotInfo>> SnapshotFiles::recover(const Predicate& belongs, Index base,
+                                                           const util::ProgressLog& progress) {
   // Verified before anything is removed: with a rotten newest file, an older one is all there is,
   // and where none fits the log, whatever is there may tell why.
   const Result<std::optional<EntryId>> newest = this->newest(belongs, base);
@@ -123,7 +124,7 @@ Result<std::optional<SnapshotInfo>> SnapshotFiles::recover(const Predicate& belo
   std::optional<SnapshotInfo> info;
   if (*newest) {
     const std::string name = snapshot_name(group_, **newest);
-    Result<SnapshotInfo> verified = verify_snapshot(files_, name);
+    Result<SnapshotInfo> verified = verify_snapshot(files_, name, progress);
     if (!verified) return verified.error();
     if (verified->meta.last != **newest) {
       return Error{Errc::corrupt,
@@ -268,11 +269,12 @@ Result<void> SnapshotFiles::verify(const SnapshotInfo& info) const {
   return found ? Result<void>() : found.error();
 }
 
-Result<SnapshotFiles::Contents> SnapshotFiles::open(const SnapshotInfo& info) const {
+Result<SnapshotFiles::Contents> SnapshotFiles::open(const SnapshotInfo& info,
+                                                    const util::ProgressLog& progress) const {
   std::string name = snapshot_name(group_, info.meta.last);
   Result<SnapshotHead> head = read_snapshot_head(files_, name);
   if (!head) return head.error();
-  return Contents(files_, std::move(name), *std::move(head));
+  return Contents(files_, std::move(name), *std::move(head), progress);
 }
 
 Result<void> SnapshotFiles::remove_below(Index keep) {
@@ -414,10 +416,12 @@ Result<SnapshotInfo> SnapshotFiles::Writer::verify_received() {
   return received;
 }
 
-SnapshotFiles::Contents::Contents(const FileSystem& files, std::string name, SnapshotHead head)
+SnapshotFiles::Contents::Contents(const FileSystem& files, std::string name, SnapshotHead head,
+                                  util::ProgressLog progress)
     : files_(&files),
       name_(std::move(name)),
       head_(std::move(head)),
+      progress_(std::move(progress)),
       offset_(head_.machine_begin) {}
 
 Result<Bytes> SnapshotFiles::Contents::read(std::size_t max) {
@@ -430,6 +434,7 @@ Result<Bytes> SnapshotFiles::Contents::read(std::size_t max) {
   }
   if (const Result<void> sound = add_to_sum(*bytes); !sound) return sound.error();
   offset_ += wanted;
+  progress_.report({"restoring the snapshot", head_.machine_end, "bytes"}, offset_);
   return bytes;
 }
 

@@ -55,7 +55,8 @@ class SnapshotFiles {
   /// Verifies the newest() and makes its name durable, then removes all others, and temporary files
   /// that can no longer be completed: a receive above it is kept for receive(). Errors: as
   /// newest(); corrupt and newer_format name the file; then nothing was removed.
-  Result<std::optional<SnapshotInfo>> recover(const Predicate& belongs, Index base = {});
+  Result<std::optional<SnapshotInfo>> recover(const Predicate& belongs, Index base = {},
+                                              const util::ProgressLog& progress = {});
 
   /// Begins a snapshot of the own machine: the head first, then append(), then finish(). With
   /// the state on disk, the file leaves low_space_bytes free, or half of that on a short disk.
@@ -85,7 +86,7 @@ class SnapshotFiles {
   Result<void> verify(const SnapshotInfo& info) const;
 
   /// A reader over the machine's bytes.
-  Result<Contents> open(const SnapshotInfo& info) const;
+  Result<Contents> open(const SnapshotInfo& info, const util::ProgressLog& progress = {}) const;
 
   /// Removes every finished or partly received snapshot below `keep`.
   Result<void> remove_below(Index keep);
@@ -157,7 +158,8 @@ class SnapshotFiles::Writer {
 /// while other files change.
 class SnapshotFiles::Contents final : public SnapshotReader {
  public:
-  Contents(const FileSystem& files, std::string name, SnapshotHead head);
+  Contents(const FileSystem& files, std::string name, SnapshotHead head,
+           util::ProgressLog progress = {});
 
   const SnapshotMeta& meta() const { return head_.meta; }
   /// As begin() got them.
@@ -174,6 +176,7 @@ class SnapshotFiles::Contents final : public SnapshotReader {
   const FileSystem* files_;
   std::string name_;
   SnapshotHead head_;
+  util::ProgressLog progress_;
   std::uint64_t offset_;
   std::uint32_t crc_ = 0;  ///< Of all before `offset_`, once the reading has begun.
 };

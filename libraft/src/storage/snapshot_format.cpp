@@ -83,7 +83,8 @@ struct Sum {
 };
 
 // CRC of the bytes in [0, end), and the trailer behind them.
-Result<Sum> sum_file(const FileSystem& files, const std::string& name, std::uint64_t end) {
+Result<Sum> sum_file(const FileSystem& files, const std::string& name, std::uint64_t end,
+                     const util::ProgressLog& progress) {
   Sum sum;
   for (std::uint64_t offset = 0; offset < end;) {
     const std::size_t wanted =
@@ -93,6 +94,7 @@ Result<Sum> sum_file(const FileSystem& files, const std::string& name, std::uint
     if (bytes->size() != wanted) return corrupt_file(files, name, "it is cut short");
     sum.crc = util::crc32c(*bytes, sum.crc);
     offset += wanted;
+    progress.report({"checking the snapshot", end, "bytes"}, offset);
   }
   Result<Bytes> trailer = files.read(name, end, trailer_bytes);
   if (!trailer) return trailer.error();
@@ -190,13 +192,14 @@ Result<bool> begins_like_snapshot(const FileSystem& files, const std::string& na
   return *begin == magic;
 }
 
-Result<SnapshotInfo> verify_snapshot(const FileSystem& files, const std::string& name) {
+Result<SnapshotInfo> verify_snapshot(const FileSystem& files, const std::string& name,
+                                     const util::ProgressLog& progress) {
   const Result<std::uint64_t> size = files.size(name);
   if (!size) return size.error();
   if (*size < trailer_bytes) return corrupt_file(files, name, "it is cut short");
 
   // The checksum comes first, so that a damaged head is not reported as another error.
-  const Result<Sum> sum = sum_file(files, name, *size - trailer_bytes);
+  const Result<Sum> sum = sum_file(files, name, *size - trailer_bytes, progress);
   if (!sum) return sum.error();
   if (sum->trailer != encode_snapshot_trailer(sum->crc)) {
     const Result<bool> begins = begins_like_snapshot(files, name);

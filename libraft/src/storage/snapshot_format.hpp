@@ -8,6 +8,7 @@
 #include <libraft/error.hpp>
 #include "protocol/message.hpp"
 #include "storage/file_system.hpp"
+#include "util/progress_log.hpp"
 
 namespace raft::storage {
 
@@ -31,7 +32,8 @@ Result<SnapshotHead> read_snapshot_head(const FileSystem& files, const std::stri
 Result<bool> begins_like_snapshot(const FileSystem& files, const std::string& name);
 
 /// Reads the whole file and checks its trailer and its head. Errors as above.
-Result<SnapshotInfo> verify_snapshot(const FileSystem& files, const std::string& name);
+Result<SnapshotInfo> verify_snapshot(const FileSystem& files, const std::string& name,
+                                     const util::ProgressLog& progress = {});
 
 /// The names of a group's files. Numbers have a fixed width, so that names sort by index.
 std::string snapshot_name(GroupId group, EntryId last);

@@ -29,8 +29,8 @@ Beginning::Beginning(const GroupOptions& options, Home home, const Ports& ports)
                           [this](ClusterId cluster) { adopt_cluster(cluster); }}),
       search_(options.founding, start_.home.address) {}
 
-Result<std::optional<RecoveredLog>> Beginning::open() {
-  Result<RecoveredLog> recovered = ports_.store.recover();
+Result<std::optional<RecoveredLog>> Beginning::open(const util::ProgressLog& progress) {
+  Result<RecoveredLog> recovered = ports_.store.recover(progress);
   if (!recovered) return recovered.error();
   if (is_empty(*recovered)) return begin(*std::move(recovered));
   const Founding& founding = options_.founding;

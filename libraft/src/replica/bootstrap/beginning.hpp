@@ -23,7 +23,7 @@ class Beginning {
   /// The log to open the replica with. Absent: this node founds once all others have agreed; see
   /// take_founded(). Errors: invalid_argument if there is nothing and nothing was asked for, or
   /// this node is not in the list; those of recovery.
-  Result<std::optional<RecoveredLog>> open();
+  Result<std::optional<RecoveredLog>> open(const util::ProgressLog& progress = {});
   /// The replica is open: a node that was joining continues.
   void opened();
   /// To be called on each tick, with the core once there is one, and the nodes that are connected.

@@ -76,13 +76,14 @@ HostedGroup::HostedGroup(Host& host, const GroupOptions& options, const Parts& p
     : host_(host),
       options_(options),
       parts_(parts),
+      progress_(host.log(options.group), [&host] { return host.now(); }),
       beginning_(options, host.driver().home(),
                  {host.identity(), host.driver().transport(), host, ports_, parts.store,
                   parts.engine, host.log(options.group), parts.take_backup, &host.founder_choice(),
                   &parts.machine, &parts.files, parts.skip}) {}
 
 Result<void> HostedGroup::open() {
-  Result<std::optional<RecoveredLog>> recovered = beginning_.open();
+  Result<std::optional<RecoveredLog>> recovered = beginning_.open(progress_);
   if (!recovered) return recovered.error();
   if (!*recovered) return {};
   auto opened = open_replica(**std::move(recovered));
@@ -97,11 +98,13 @@ Result<std::unique_ptr<Replica>> HostedGroup::open_replica(RecoveredLog recovere
                   host_.driver().home().address};
   return Replica::open(
       self, options_, std::move(recovered), parts_.machine,
-      {host_.driver().transport(), ports_, ports_, host_, parts_.files, phase_, host_.log(id())});
+      {host_.driver().transport(), ports_, ports_, host_, parts_.files, phase_, host_.log(id())},
+      progress_);
 }
 
 void HostedGroup::install(std::unique_ptr<Replica> replica) {
   replica_ = std::move(replica);
+  replay_ = Replay{replica_->core().applied_index(), replica_->core().log().last_index()};
   phase_.enter(Phase::running);
   beginning_.opened();
 }
@@ -140,6 +143,16 @@ void HostedGroup::tick() {
   beginning_.tick(replica_ ? &replica_->core() : nullptr, host_.connected());
   if (auto log = beginning_.take_founded()) begin_founded(*std::move(log));
   if (replica_) replica_->tick();
+  report_replay();
+}
+
+void HostedGroup::report_replay() {
+  if (!replay_) return;
+  const auto [after, last] = *replay_;
+  const Index applied = std::max(after, replica_->core().applied_index());
+  if (applied >= last) return replay_.reset();
+  progress_.report({"applying the log", distance(after, last), "entries"},
+                   distance(after, applied));
 }
 
 void HostedGroup::receive(ServiceMessage message, Replica::Reply reply) {

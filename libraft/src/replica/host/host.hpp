@@ -22,6 +22,7 @@
 #include "replica/sleep/node_heartbeats.hpp"
 #include "util/log.hpp"
 #include "util/log_throttle.hpp"
+#include "util/progress_log.hpp"
 
 namespace raft::replica {
 
@@ -52,6 +53,8 @@ class HostedGroup final {
 
   GroupId id() const { return options_.group; }
   const GroupOptions& options() const { return options_; }
+  /// For all steps of the group's start.
+  const util::ProgressLog& progress() const { return progress_; }
   /// Null while a founder waits for the others to agree.
   Replica* replica() { return replica_.get(); }
   const Replica* replica() const { return replica_.get(); }
@@ -81,17 +84,26 @@ class HostedGroup final {
   bool is_idle() const;
 
  private:
+  /// The entries that the log had at the start, and the state machine lacked.
+  struct Replay {
+    Index after;
+    Index last;
+  };
+
   Result<std::unique_ptr<Replica>> open_replica(RecoveredLog recovered);
   void install(std::unique_ptr<Replica> replica);
   void begin_founded(RecoveredLog log);
+  void report_replay();
 
   Host& host_;
   const GroupOptions options_;
   const Parts parts_;
+  const util::ProgressLog progress_;
   lifecycle::GroupPhase phase_;
   lifecycle::PhasedPorts ports_{phase_, parts_.storage, parts_.worker};
   Beginning beginning_;
   std::unique_ptr<Replica> replica_;
+  std::optional<Replay> replay_;    ///< Absent once those entries are applied.
   bool restores_founding_ = false;  ///< A founder's replica is opened on a worker.
 };
 

@@ -47,9 +47,10 @@ Result<void> check_store(const SnapshotMeta& applied, const RecoveredLog& log,
 /// log. That happens if the node reset its log to a received snapshot, and crashed before loading
 /// the snapshot into the state machine.
 Result<void> restore_newest(Machine& machine, const RecoveredLog& log,
-                            storage::SnapshotFiles& files, std::optional<SnapshotInfo>& newest) {
+                            storage::SnapshotFiles& files, std::optional<SnapshotInfo>& newest,
+                            const util::ProgressLog& progress) {
   auto found = files.recover([&](EntryId last) { return log.term_at(last.index) == last.term; },
-                             log.base.last.index);
+                             log.base.last.index, progress);
   if (!found && found.code() == Errc::data_missing && machine.is_durable()) {
     return Error{Errc::data_missing, "the state machine's store has applied " +
                                          to_string(machine.applied().last.index) + ", and " +
@@ -58,7 +59,7 @@ Result<void> restore_newest(Machine& machine, const RecoveredLog& log,
   if (!found) return found.error();
   newest = *std::move(found);
   if (!newest) return {};
-  auto contents = files.open(*newest);
+  auto contents = files.open(*newest, progress);
   if (!contents) return contents.error();
   return machine.restore(contents->meta(), contents->head_records(), *contents);
 }
@@ -104,10 +105,11 @@ Result<void> keep_snapshots(const Machine& machine, const RecoveredLog& log,
 }  // namespace
 
 Result<void> load_machine(Machine& machine, const RecoveredLog& log, const ReadEntry& read_entry,
-                          storage::SnapshotFiles& files, std::optional<SnapshotInfo>& newest) {
+                          storage::SnapshotFiles& files, std::optional<SnapshotInfo>& newest,
+                          const util::ProgressLog& progress) {
   if (Result<void> loaded = machine.load(); !loaded) return loaded;
   if (needs_no_snapshot(machine, log)) return check_store(machine.applied(), log, read_entry);
-  return restore_newest(machine, log, files, newest);
+  return restore_newest(machine, log, files, newest, progress);
 }
 
 bool may_heal(const GroupOptions& options, const Membership& membership) {
@@ -117,7 +119,7 @@ bool may_heal(const GroupOptions& options, const Membership& membership) {
 
 Result<FirstState> first_state(Machine& machine, const RecoveredLog& log,
                                const GroupOptions& options, NodeId id, InstanceId instance,
-                               const Ports& ports) {
+                               const Ports& ports, const util::ProgressLog& progress) {
   storage::SnapshotFiles& files = ports.files;
   auto marks = files.marks();
   if (!marks) return marks.error();
@@ -132,7 +134,8 @@ Result<FirstState> first_state(Machine& machine, const RecoveredLog& log,
   }
   const ReadEntry read_entry = [&](Index index) { return ports.storage.read(index, index, 0); };
   const Result<void> loaded =
-      is_marked ? machine.load() : load_machine(machine, log, read_entry, files, first.newest);
+      is_marked ? machine.load()
+                : load_machine(machine, log, read_entry, files, first.newest, progress);
   if (loaded && !is_marked) {
     first.applied = machine.applied().last.index;
     const bool has_files_to_spare = machine.is_durable() && !first.newest;

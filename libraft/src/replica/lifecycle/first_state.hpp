@@ -20,7 +20,8 @@ using ReadEntry = std::function<Result<std::vector<EntryPtr>>(Index)>;
 /// `newest` is set to that snapshot even if the restore fails. Errors: conflict (the store belongs
 /// to another group), corrupt, data_missing, and those of the state machine. Blocks.
 Result<void> load_machine(Machine& machine, const RecoveredLog& log, const ReadEntry& read_entry,
-                          storage::SnapshotFiles& files, std::optional<SnapshotInfo>& newest);
+                          storage::SnapshotFiles& files, std::optional<SnapshotInfo>& newest,
+                          const util::ProgressLog& progress = {});
 
 /// Whether a replica with a damaged state may fetch a peer's snapshot instead of failing.
 bool may_heal(const GroupOptions& options, const Membership& membership);
@@ -37,6 +38,6 @@ struct FirstState {
 /// failing: a disk too full to restore the snapshot, and damage that a peer's snapshot can repair.
 Result<FirstState> first_state(Machine& machine, const RecoveredLog& log,
                                const GroupOptions& options, NodeId id, InstanceId instance,
-                               const Ports& ports);
+                               const Ports& ports, const util::ProgressLog& progress);
 
 }  // namespace raft::replica::lifecycle

@@ -168,7 +168,8 @@ Result<void> MachineRunner::apply(const Job& job) {
 }
 
 Result<void> MachineRunner::restore(const Job& job) {
-  auto contents = ports_.files.open(job.file);
+  const util::ProgressLog progress(ports_.log, [this] { return ports_.driver.now(); });
+  auto contents = ports_.files.open(job.file, progress);
   if (!contents) return contents.error();
   if (job.unmarks && is_durable()) {
     if (auto marked = ports_.files.set_mark(storage::StateMark::replaced, true); !marked)
