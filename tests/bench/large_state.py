@@ -9,6 +9,17 @@ second of writes, three times. Then clients write at a quarter of the highest ra
 reached, for ten seconds and on until a new node is ready. Each second has its p99; shown are their
 median and the highest. The clients add up to 200 MB.
 
+With --life GIB, it plays the life of a full cache of that size under steady writes: restarts, a
+backup, a comparison, `kill -9` of the leader, a replacement, a mass deletion and a mass expiry.
+
+    tests/bench/large_state.py --life 4 --store memory KVSERVER
+    tests/bench/large_state.py --life 12 --store rocksdb --nodes 1 KVSERVER
+
+A run of a tenth of the size comes first, so a growth above 10 is faster than that of the data. A
+silence is the longest wait for /livez of a serving node. Memory is that of the largest node. The
+exit code is 1 if the full run has a silence above 100 ms, or an election or a failed write without
+a staged fault. Each node needs up to four times the size on disk.
+
 With --ratio, one node with its data in memory gives one figure instead, on the last line:
 
     window     MiB of a snapshot that reach a new node in one round trip of 70 ms
@@ -24,11 +35,13 @@ import glob
 import math
 import os
 import statistics
+import sys
 import time
 from collections.abc import Iterator
 from itertools import islice
 from pathlib import Path
 
+from cache_life import unsteady_phases
 from loaded import LoadedCluster
 from measure import MeasuredCluster, number_in
 from rig.network import LINKS, Network
@@ -36,6 +49,7 @@ from rig.node import wait_ready
 from sampling import sampled
 
 VALUE_BYTES = 2048
+STORES = ("memory", "rocksdb")
 
 
 def seconds_of(work):
@@ -176,6 +190,12 @@ def written(arguments: argparse.Namespace) -> float:
 RATIOS = {"window": window, "received": received, "written": written}
 
 
+def positive(text: str) -> float:
+    if not float(text) > 0:
+        raise ValueError(text)
+    return float(text)
+
+
 def main():
     parser = argparse.ArgumentParser(description=__doc__,
                                      formatter_class=argparse.RawDescriptionHelpFormatter)
@@ -185,14 +205,29 @@ def main():
     parser.add_argument("--folder", default=os.getcwd(), help="on the disk to be tried")
     parser.add_argument("--profile", action="store_true", help="sample with perf meanwhile")
     parser.add_argument("--ratio", choices=RATIOS)
+    parser.add_argument("--store", choices=STORES, help="only this one")
+    life = parser.add_argument_group("the life of a full cache")
+    life.add_argument("--life", type=positive, metavar="GIB")
+    life.add_argument("--nodes", type=int, choices=(1, 3, 5), default=3)
+    life.add_argument("--small", action="store_true",
+                      help="values of 50 to 500 bytes, not of 100 to 16,000")
+    life.add_argument("--rate", type=positive, default=10, help="of the steady writes, in MB/s")
+    life.add_argument("--seconds", type=positive, default=60, help="of a phase with only those")
+    life.add_argument("--logs", type=Path, help="a folder that keeps the nodes' logs")
     arguments = parser.parse_args()
+    stores = [arguments.store] if arguments.store else STORES
+    if arguments.life:
+        if arguments.life < 0.1:
+            parser.error("--life needs at least 0.1 GiB")
+        unsteady = [phase for store in stores for phase in unsteady_phases(arguments, store)]
+        sys.exit(f"not steady: {', '.join(unsteady)}" if unsteady else 0)
     if arguments.ratio:
         print(f"{RATIOS[arguments.ratio](arguments):.2f}")
         return
 
     print("store     filled in   back after a kill   new node   MB/s   writes/s  failed    "
           "p99 before     meanwhile   MiB a node")
-    for store in ("memory", "rocksdb"):
+    for store in stores:
         flags = [f"--store={store}", "--max-data=0"]
         with LoadedCluster.running(arguments.binary, flags, parent=arguments.folder) as cluster:
             measure(store, cluster, arguments)

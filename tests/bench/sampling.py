@@ -12,8 +12,8 @@ import sys
 import tempfile
 import time
 
-PARTS = {"kernel": "kernel", "RocksDB": "librocksdb", "C and C++ library": r"lib(c\.|stdc)|ld-|vdso",
-         "the program": ""}
+PARTS = {"kernel": "kernel", "RocksDB": "librocksdb",
+         "C and C++ library": r"lib(c\.|stdc|jemalloc)|ld-|vdso", "the program": ""}
 SAMPLE = re.compile(r" *(.*?) +(\d+)/(\d+) +([\d.]+): +\w+ \((.*)\)")
 
 
