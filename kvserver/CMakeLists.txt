@@ -1,9 +1,10 @@
 # The store: commands and the replicated map over its engines. Knows no HTTP.
 find_package(OpenSSL REQUIRED)
 add_library(kvserver_store OBJECT
-  kv/command.cpp kv/eviction_order.cpp kv/history.cpp kv/machine.cpp kv/records.cpp kv/store.cpp kv/store_choice.cpp)
+  kv/command.cpp kv/eviction_order.cpp kv/heap.cpp kv/history.cpp kv/machine.cpp kv/records.cpp
+  kv/store.cpp kv/store_choice.cpp)
 target_include_directories(kvserver_store PUBLIC ${PROJECT_SOURCE_DIR})
-target_link_libraries(kvserver_store PUBLIC raft_util_headers PRIVATE libraft_flags)
+target_link_libraries(kvserver_store PUBLIC raft_util_headers ${CMAKE_DL_LIBS} PRIVATE libraft_flags)
 
 # The server: the cache and HTTP over the store and over libraft's public headers.
 add_library(kvserver_http STATIC EXCLUDE_FROM_ALL
@@ -62,6 +63,7 @@ target_compile_options(kvserver_http PRIVATE
   "$<$<CXX_COMPILER_ID:GNU>:-Wno-subobject-linkage;-Wno-mismatched-new-delete>")
 
 add_executable(kvserver main.cpp)
+include(${CMAKE_CURRENT_SOURCE_DIR}/jemalloc.cmake)
 target_link_libraries(kvserver PRIVATE kvserver_http libraft::raft libraft_flags)
 if(CMAKE_INTERPROCEDURAL_OPTIMIZATION AND CMAKE_CXX_COMPILER_ID STREQUAL "GNU" AND
    CMAKE_CXX_COMPILER_VERSION VERSION_LESS 13)

@@ -28,6 +28,7 @@
 #include "kvserver/cache/group_backend.hpp"
 #include "kvserver/cache/housekeeper.hpp"
 #include "kvserver/http/http_server.hpp"
+#include "kvserver/kv/heap.hpp"
 #include "kvserver/legacy/converter.hpp"
 #include "kvserver/process/caretaker.hpp"
 #include "kvserver/process/cores.hpp"
@@ -80,6 +81,10 @@ bool can_watch(const std::vector<std::string>& files) {
   });
 }
 
+const char* allocator() {
+  return uses_jemalloc() ? "the allocator is jemalloc" : "the allocator is the system's";
+}
+
 class App {
  public:
   App(const Configuration& configuration, const Launch& launch)
@@ -88,7 +93,8 @@ class App {
         log_(options_.log_format, options_.log_levels),
         shutdown_(context_, log_),
         hangups_(context_, SIGHUP) {
-    if (!configuration.only_checks) log_.info(version_line() + " starts: " + security());
+    if (!configuration.only_checks)
+      log_.info(version_line() + " starts: " + security() + ", " + allocator());
     for (const std::string& line : configuration.warnings) log_.warning(line);
     for (const std::string& line : loopback_warnings(options_)) log_.warning(line);
   }
@@ -210,6 +216,7 @@ class App {
         *kind == StoreKind::memory ? default_data_limit(usable_memory()) : 0;
     data_bytes_max_ = options_.data_bytes_max.value_or(usual);
     if (*kind == StoreKind::memory) {
+      start_heap_thread();
       store_ = Store::in_memory(options_.watch_history_bytes);
       return {};
     }

@@ -13,6 +13,7 @@ dependencies:
   - rocksdb 11.8.*
   - zlib  # RocksDB's CMake package looks for it.
   - openssl
+  - jemalloc >=5.3  # Only kvserver uses it.
   - curl
   - catch2 3.*
   - python >=3.11

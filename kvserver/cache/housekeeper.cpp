@@ -18,6 +18,7 @@
 
 #include <libraft/settings.hpp>
 #include "kvserver/kv/features.hpp"
+#include "kvserver/kv/heap.hpp"
 #include "kvserver/kv/machine.hpp"
 
 namespace kv {
@@ -79,29 +80,42 @@ std::uint64_t SpareMemory::measure() const {
   return bytes - std::min(bytes, store_.state().bytes);
 }
 
-// Frees memory in two ways: repacking moves records to close small gaps in the heap, and trimming
-// releases whole free pages. A trim locks the heap. To keep each trim short, one is requested after
-// every `margin_` repacked bytes.
 SpareMemory::Next SpareMemory::step() {
+  return uses_jemalloc() ? step_with_jemalloc() : step_with_glibc();
+}
+
+// jemalloc returns whole pages by itself, and no repacking wins back its rounding to size classes.
+// So only the gaps within its pages count.
+SpareMemory::Next SpareMemory::step_with_jemalloc() {
+  if (!cursor_) {
+    const std::uint64_t spare = measure();
+    const std::uint64_t gaps = spare > allowance_ ? heap_gap_bytes().value_or(spare) : 0;
+    if (gaps < margin()) {
+      passes_ = 0;
+      return Next::rest;
+    }
+    note_spare(gaps);
+    begin_pass_unless_futile();
+  }
+  return repack() == Next::rest ? Next::rest : Next::go_on;
+}
+
+// Frees memory in two ways: repacking moves records to close small gaps in the heap, and trimming
+// releases whole free pages. A trim is requested after every margin() repacked bytes.
+SpareMemory::Next SpareMemory::step_with_glibc() {
   if (has_data_shrunk()) return Next::trim;
   const std::uint64_t spare = measure();
   const bool has_trimmed = !lowest_;
   lowest_ = std::min(lowest_.value_or(spare), spare);
-  if (std::max(spare, settled_) - std::min(spare, settled_) >= margin_) {
-    settled_ = spare;
-    passes_ = 0;
-  }
+  note_spare(spare);
   if (spare <= allowance_) {
     cursor_.reset();
     lowest_ = 0;
     passes_ = 0;
     return Next::rest;
   }
-  if (has_trimmed && !cursor_ && passes_ < futile_passes_max) {
-    cursor_.emplace();
-    ++passes_;
-  }
-  const Next next = spare >= *lowest_ + margin_ ? Next::trim : repack();
+  if (has_trimmed && !cursor_) begin_pass_unless_futile();
+  const Next next = spare >= *lowest_ + margin() ? Next::trim : repack();
   if (next == Next::trim) {
     lowest_.reset();
     moved_ = 0;
@@ -109,12 +123,29 @@ SpareMemory::Next SpareMemory::step() {
   return next;
 }
 
-// Whether the data has shrunk enough to trim the heap again. The threshold is low to keep each trim
-// short: one large trim would lock the heap for tens of milliseconds.
+// Smaller changes in spare memory are ignored. A trim visits every gap of the heap and a pass every
+// record, so a large store must get no more of them than a small one.
+std::uint64_t SpareMemory::margin() const {
+  return std::max(allowance_ / 5, store_.state().bytes / (uses_jemalloc() ? 16 : 8));
+}
+
+void SpareMemory::note_spare(std::uint64_t bytes) {
+  if (std::max(bytes, settled_) - std::min(bytes, settled_) < margin()) return;
+  settled_ = bytes;
+  passes_ = 0;
+}
+
+void SpareMemory::begin_pass_unless_futile() {
+  if (passes_ >= futile_passes_max) return;
+  cursor_.emplace();
+  ++passes_;
+}
+
+// Whether the data has shrunk enough to trim the heap again.
 bool SpareMemory::has_data_shrunk() {
   const std::uint64_t bytes = store_.state().bytes;
   data_peak_ = std::max(data_peak_, bytes);
-  if (data_peak_ - bytes < margin_ / 4) return false;
+  if (data_peak_ - bytes < margin() / 4) return false;
   data_peak_ = bytes;
   return true;
 }
@@ -124,7 +155,7 @@ SpareMemory::Next SpareMemory::repack() {
   if (!moved) return Next::rest;
   moved_ += *moved;
   if (cursor_->empty()) cursor_.reset();
-  return cursor_ && moved_ < margin_ ? Next::go_on : Next::trim;
+  return cursor_ && moved_ < margin() ? Next::go_on : Next::trim;
 }
 
 Housekeeper::Housekeeper(Cache& cache, std::uint64_t stored_bytes,
@@ -260,8 +291,8 @@ asio::awaitable<void> Housekeeper::watch_space() {
 }
 
 // Returns unused heap memory to the OS. Moves the store's records to defragment the heap
-// (repacking), using about a tenth of this thread's time. A worker thread releases the free pages
-// (trimming).
+// (repacking), using about a tenth of this thread's time. With glibc's allocator, a worker thread
+// releases the free pages (trimming).
 asio::awaitable<void> Housekeeper::reclaim_memory() {
   // An on-disk store needs no repacking or trimming, because its memory caches have a fixed size.
   if (backend_.store().machine().may_block()) co_return;

@@ -1,7 +1,5 @@
 #include "kvserver/kv/store.hpp"
 
-#include <malloc.h>
-
 #include <algorithm>
 #include <mutex>
 #include <span>
@@ -9,6 +7,7 @@
 #include <vector>
 
 #include "kvserver/kv/features.hpp"
+#include "kvserver/kv/heap.hpp"
 
 namespace kv {
 namespace {
@@ -17,7 +16,7 @@ namespace {
 constexpr raft::Duration tick_interval = std::chrono::minutes(1);
 
 // One step of repacking takes less than a millisecond. Gaps beside large values are whole pages,
-// which trim_heap() returns.
+// which the allocator can return as they are.
 constexpr std::size_t repacked_records_max = 256;
 constexpr std::size_t repacked_bytes_max = std::size_t{512} << 10;
 constexpr std::size_t repacked_value_bytes_max = std::size_t{32} << 10;
@@ -104,6 +103,7 @@ std::size_t repack_slice(raft::OrderedMap& map, Bytes& cursor) noexcept {
     map.select(key);
     map.erase();
   }
+  flush_thread_cache();
   for (const auto& [key, value] : records) {
     map.select(key);
     map.put(value);
@@ -151,7 +151,7 @@ class VolatileMachine final : public raft::StateMachine {
   }
   void on_restored(Index last) override {
     machine_.note_restored(last);
-    // Each thread has its own heap, so the next restore might not reuse the replaced map's memory.
+    // glibc gives each thread its own heap, so the next restore might not reuse the old map's.
     trim_heap();
   }
   Bytes reply_to_remember(const raft::AppliedEntry& entry, BytesView reply) const override {
@@ -414,12 +414,6 @@ Result<std::unique_ptr<Store>> Store::on_disk(const std::string& folder,
 
 Result<Index> Store::verify(const std::string& folder) {
   return raft::verify_disk_map(folder, count_records);
-}
-
-void trim_heap() {
-#ifdef __GLIBC__
-  ::malloc_trim(0);
-#endif
 }
 
 std::optional<Bytes> next_tick(const State& state, LogTime now, std::uint64_t limit) {

@@ -130,10 +130,6 @@ class Store {
   std::unique_ptr<raft::StateMachine> face_;
 };
 
-/// Returns the heap's free pages to the system. Any thread; others that allocate meanwhile may
-/// wait, about a millisecond for 8 MiB.
-void trim_heap();
-
 /// What the leader has to propose so that time passes for the store when nothing else is written:
 /// keys are due, or above the bound; for a minute no entry has told the time; or the bound is
 /// another than `limit`. Absent: nothing. `now` as Store::now(). Pure.

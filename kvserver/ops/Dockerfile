@@ -2,8 +2,8 @@
 # With --build-arg BUILD_FLAGS=--no-profile the build is quicker, but makes a slower server.
 FROM debian:12-slim AS build
 RUN apt-get update && apt-get install -y --no-install-recommends \
-      cmake curl g++ libboost-program-options1.81-dev libboost1.81-dev librocksdb-dev libssl-dev \
-      make ninja-build
+      cmake curl g++ libboost-program-options1.81-dev libboost1.81-dev libjemalloc-dev \
+      librocksdb-dev libssl-dev make ninja-build
 # The host's build trees and data stay out: CMake would refuse a tree that was made at another path.
 COPY CMakeLists.txt /source/
 COPY libraft /source/libraft
@@ -14,7 +14,7 @@ RUN kvserver/ops/build-server $BUILD_FLAGS && ninja -C build/server kvctl
 
 FROM debian:12-slim
 RUN apt-get update && apt-get install -y --no-install-recommends \
-      ca-certificates curl libboost-program-options1.81.0 librocksdb7.8 libssl3 && \
+      ca-certificates curl libboost-program-options1.81.0 libjemalloc2 librocksdb7.8 libssl3 && \
     rm -rf /var/lib/apt/lists/* && \
     groupadd --system --gid 999 kvserver && useradd --system --uid 999 --gid 999 kvserver && \
     install -d -o kvserver -m 700 /data

@@ -31,8 +31,8 @@ def boost(release, is_default=False):
             for suffix in ([release, ""] if is_default else [release])}
 
 
-TOOLS = dict.fromkeys(
-    "g++ cmake ninja-build librocksdb-dev libssl-dev curl catch2 ccache python3".split(), "1")
+TOOLS = dict.fromkeys("g++ cmake ninja-build libjemalloc-dev librocksdb-dev libssl-dev curl "
+                      "catch2 ccache python3".split(), "1")
 OLD_BOOST = boost("1.74", is_default=True)
 UBUNTU_22 = TOOLS | OLD_BOOST
 DEBIAN_12 = UBUNTU_22 | boost("1.81")

@@ -7,6 +7,12 @@ endif()
 # Apart, since it measures the memory of its process, which a sanitizer would multiply.
 if(NOT LIBRAFT_SANITIZE)
   raft_test(kv_memory_test SOURCES spare_memory_test.cpp USES kvserver_http libraft::raft)
+  if(kvserver_jemalloc)
+    # Free pages return at once, so that the cases need not wait for jemalloc's thread.
+    raft_register(kv_memory_test.jemalloc
+      COMMAND env LD_PRELOAD=${kvserver_jemalloc} MALLOC_CONF=narenas:1,dirty_decay_ms:0
+              $<TARGET_FILE:kv_memory_test> "[memory]~[glibc],[jemalloc]")
+  endif()
   add_subdirectory(../sim/kv sim)
 endif()
 

@@ -1,8 +1,13 @@
 // The memory of a process follows the size of its data when values grow or shrink.
+#include <algorithm>
 #include <future>
+#include <numeric>
+#include <random>
+#include <vector>
 
 #include "bounded.hpp"
 #include "kvserver/cache/housekeeper.hpp"
+#include "kvserver/kv/heap.hpp"
 
 namespace kv::eviction_cases::memory {
 namespace {
@@ -21,7 +26,10 @@ std::size_t reclaim(SpareMemory& spare) {
   for (std::size_t steps = 0;; ++steps) {
     const SpareMemory::Next next = spare.step();
     if (next == SpareMemory::Next::rest) return steps;
-    if (next == SpareMemory::Next::trim) trim_heap();
+    if (next == SpareMemory::Next::trim) {
+      REQUIRE_FALSE(uses_jemalloc());
+      trim_heap();
+    }
     REQUIRE(steps < 100'000);
   }
 }
@@ -49,35 +57,86 @@ TEST_CASE("memory follows the data when values grow or shrink", "[kv][memory]") 
     fits ? apply(Kind::put, key, after) : apply(Kind::erase, key, {});
   }
   SpareMemory spare(driver.store(), allowance);
-  REQUIRE(spare.measure() > allowance + data_bytes / 4);
+  // jemalloc has already returned the pages that are wholly free.
+  if (!uses_jemalloc()) REQUIRE(spare.measure() > allowance + data_bytes / 4);
   reclaim(spare);
   CHECK(spare.measure() <= allowance);
   CHECK(reclaim(spare) == 0);
 }
 
-// Catches one trim of all that was freed, for which the thread that serves Raft would wait.
-TEST_CASE("the memory of data that shrinks is returned in small steps", "[kv][memory]") {
-  Driver driver(Store::in_memory(history_bytes));
-  trim_heap();
-  const Bytes value(2000, 'v');
-  const std::uint64_t keys = data_bytes / value.size();
-  Index index;
-  for (std::uint64_t key = 0; key < keys; ++key) {
-    driver.apply_bytes(encode(Command{{Kind::put, name(key), value}}), index = index.next());
+/// A store with `data_bytes` in values of one size.
+struct Filled {
+  explicit Filled(std::size_t value_bytes) : keys(data_bytes / value_bytes) {
+    trim_heap();
+    empty = SpareMemory(driver.store()).measure();
+    std::iota(keys.begin(), keys.end(), 0);
+    const Bytes value(value_bytes, 'v');
+    for (const std::uint64_t key : keys) apply(Kind::put, key, value);
+    std::ranges::shuffle(keys, std::mt19937(1));
   }
-  SpareMemory spare(driver.store(), data_bytes);
+
+  void erase_at_random(std::size_t count) {
+    for (; count > 0; --count, keys.pop_back()) apply(Kind::erase, keys.back(), {});
+  }
+
+  void apply(Kind kind, std::uint64_t key, BytesView value) {
+    driver.apply_bytes(encode(Command{{kind, name(key), value}}), index = index.next());
+  }
+
+  Driver driver{Store::in_memory(history_bytes)};
+  std::vector<std::uint64_t> keys;
+  std::uint64_t empty = 0;  ///< The spare memory before the first key.
+  Index index;
+};
+
+// The gaps are scattered, so few pages become free unless records move.
+TEST_CASE("memory returns while keys are deleted in random order", "[kv][memory]") {
+  Filled store(GENERATE(700U, 2000U));
+  SpareMemory spare(store.driver.store(), store.empty + data_bytes / 8);
   const std::uint64_t before = spare.measure();
   std::uint64_t most = 0;
-  for (std::uint64_t key = 0; key < keys; ++key) {
-    driver.apply_bytes(encode(Command{{Kind::erase, name(key)}}), index = index.next());
-    if (key % 100 != 0) continue;
+  for (const std::size_t step = store.keys.size() / 50; store.keys.size() >= step;) {
+    store.erase_at_random(step);
     most = std::max(most, spare.measure());
     reclaim(spare);
   }
   CHECK(most <= before + data_bytes / 4);
 }
 
-TEST_CASE("memory that cannot be returned is not worked on for ever", "[kv][memory]") {
+// Each trim visits all gaps, so their total time would grow with the square of the data.
+TEST_CASE("the number of trims does not grow with the data", "[kv][memory][glibc]") {
+  Filled store(2000);
+  SpareMemory spare(store.driver.store(), data_bytes / 40);
+  reclaim(spare);
+  int trims = 0;
+  for (int step = 0; step < 100; ++step) {
+    store.erase_at_random(50);
+    if (spare.step() == SpareMemory::Next::trim) ++trims;
+  }
+  CHECK(trims > 0);
+  CHECK(trims < 25);
+}
+
+TEST_CASE("the rounding to size classes causes no repacking", "[.][jemalloc]") {
+  REQUIRE(uses_jemalloc());
+  Filled store(4096);
+  const std::uint64_t allowance = store.empty + data_bytes / 10;
+  SpareMemory spare(store.driver.store(), allowance);
+  REQUIRE(spare.measure() > allowance);
+  CHECK(reclaim(spare) == 0);
+}
+
+TEST_CASE("gaps that no record fits are not worked on for ever", "[.][jemalloc]") {
+  Bounded cache(false, 0);
+  cache.fill(0, 1000);
+  std::vector<Bytes> elsewhere(data_bytes / 3000, Bytes(3000, 'x'));
+  for (std::size_t at = 0; at < elsewhere.size(); at += 2) Bytes().swap(elsewhere[at]);
+  SpareMemory spare(cache.driver.store(), data_bytes / 2);
+  CHECK(reclaim(spare) > 0);
+  CHECK(reclaim(spare) == 0);
+}
+
+TEST_CASE("memory that cannot be returned is not worked on for ever", "[kv][memory][glibc]") {
   Bounded cache(false, 0);
   cache.fill(0, 1000);
   [[maybe_unused]] const Bytes elsewhere(data_bytes, 'x');

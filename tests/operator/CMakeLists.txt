@@ -7,6 +7,10 @@ foreach(subject settings certificates commands request_log starts next_start fig
   raft_register(operator.${subject}
     COMMAND ${python} -B ${CMAKE_CURRENT_SOURCE_DIR}/${subject}.py $<TARGET_FILE:kvserver>)
 endforeach()
+if(kvserver_jemalloc)
+  raft_register(operator.allocator
+    COMMAND ${python} -B ${CMAKE_CURRENT_SOURCE_DIR}/allocator.py $<TARGET_FILE:kvserver>)
+endif()
 foreach(tree ${LIBRAFT_TEST_SERVERS})
   cmake_path(GET tree FILENAME name)
   raft_register(${name}.operator.token_reload OTHER_TREES

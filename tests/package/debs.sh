@@ -47,9 +47,11 @@ cd ../kvserver
 cmp "$source/kvserver/kvctl/kvctl.bash" usr/share/bash-completion/completions/kvctl
 cmp "$source/kvserver/clients/cache.hpp" usr/include/kvserver/cache.hpp
 [ -f usr/share/cmake/kvserver-client/kvserver-client-config.cmake ]
-for need in adduser procps librocksdb libssl; do
+for need in adduser procps libjemalloc librocksdb libssl; do
   grep -q "^Depends: .*$need" DEBIAN/control
 done
+python3 -B "$source/tests/operator/allocator.py" usr/bin/kvserver test_the_data_is_in_jemalloc
+[ "$(cat ../{raftctl,libraft-cpp-dev}/DEBIAN/control | grep -c jemalloc)" = 0 ]
 # Beside an older Boost, the server links Program_options statically and needs no package for it.
 if objdump --private-headers usr/bin/kvserver | grep 'NEEDED *libboost_program_options'; then
   grep -q '^Depends: .*libboost-program-options' DEBIAN/control

@@ -1,0 +1,10 @@
+// The settings that jemalloc reads before its first allocation. MALLOC_CONF overrides them.
+extern "C" {
+[[gnu::used, gnu::visibility("default")]] const char* malloc_conf =
+    // A worker restores the data and the event loop changes it, so both must use the same pages.
+    "narenas:1,"
+    // See start_heap_thread().
+    "max_background_threads:1,"
+    // Free pages count against a container's limit. By default they would stay for ten seconds.
+    "dirty_decay_ms:1000";
+}
