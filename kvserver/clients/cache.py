@@ -1272,8 +1272,19 @@ class _Read(NamedTuple):
     future: Any  # Of asyncio. Its result is [value], or [] if the caller must read the key alone.
 
 
+def _cancel_with_last_read(request: concurrent.futures.Future[Any], reads: List[_Read]) -> None:
+    """Watches one read at a time, since a callback for each would slow down all reads."""
+    wanted = next((read for read in reads if not read.future.done()), None)
+    if wanted is None:
+        request.cancel()
+    else:
+        wanted.future.add_done_callback(lambda _: _cancel_with_last_read(request, reads))
+
+
 def _settle_reads(reads: Sequence[_Read], request: Any = None) -> None:
     """Passes on the result of the finished request. Without one, each key is read alone."""
+    if request and request.cancelled():
+        request = None
     error = request and request.exception()
     # Any other error may be due to one key, which must not fail the other reads.
     is_outage = isinstance(error, CacheError) and error.status in (0, 502, *RETRYABLE)
@@ -1419,7 +1430,8 @@ class AsyncCache:
         import asyncio
         unsent = collections.deque(read for read in reads if not read.future.cancelled())
         for keys in _query_parts([read.key for read in unsent]):
-            settle = functools.partial(_settle_reads, [unsent.popleft() for _ in keys])
+            part = [unsent.popleft() for _ in keys]
+            settle = functools.partial(_settle_reads, part)
             if len(keys) == 1:
                 settle()
                 continue
@@ -1429,6 +1441,7 @@ class AsyncCache:
                 settle()
             else:
                 asyncio.wrap_future(request).add_done_callback(settle)
+                _cancel_with_last_read(request, part)
 
     async def _run(self, call: Callable[[], T]) -> T:
         return await _result_of(self._submit(call))

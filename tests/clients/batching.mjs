@@ -122,6 +122,21 @@ test("unawaited calls leave in the same order as without the option", async (con
   }
 });
 
+test("a write of a refused batch does not undo a later write of its key", async () => {
+  for (const [later, value] of [
+    [() => batching.set("k", "2"), "2"],
+    [() => Promise.all([batching.set("k", "3"), batching.set("b")]), "3"],
+    [() => batching.delete(Buffer.from("k")), "null"],
+    [() => batching.batch([{ op: "put", key: "k", value: "4" }]), "4"],
+  ]) {
+    const earlier = outcomes(["", "k", "a"].map((key) => batching.set(key, "1")));
+    await new Promise(setImmediate);
+    await later();
+    assert.deepEqual(await earlier, ["400 no", "400 no", "ok"]);
+    assert.equal(String(await cache.get("k")), value);
+  }
+});
+
 test("a signal and an override of send keep their effect", async (context) => {
   const front = await proxy(context, undefined, settings);
   const [own, signal] = [front.cache, AbortSignal.abort()];

@@ -117,6 +117,26 @@ def a_cancellation_ends_no_other_read(node):
         same(["absent" in each.path for each in front.requests], [False, True])
 
 
+def a_waiting_request_is_cancelled_with_its_last_read(node):
+    may_answer, errors = threading.Event(), []
+
+    async def use(cache):
+        asyncio.get_running_loop().set_exception_handler(lambda _, error: errors.append(error))
+        for _ in range(200):
+            reads = [asyncio.ensure_future(cache.get(key)) for key in VALUES]
+            for each in reads:
+                for _ in range(3):
+                    await asyncio.sleep(0)
+                each.cancel()
+            await asyncio.wait(reads)
+        may_answer.set()
+        same(await cache.get("py/a"), b"1")
+
+    with Front(node, lambda exchange: may_answer.wait(PATIENCE) and exchange.relay()) as front:
+        asyncio.run(use(AsyncCache(front.url, batch_reads=True, timeout=PATIENCE)))
+        expect(len(front.requests) <= 65 and not errors, f"{len(front.requests)} sent, {errors}")
+
+
 def event_loops_share_a_cache(node):
     async def use(cache):
         loops = (asyncio.to_thread(read, cache, *[key] * 200) for key in VALUES)
@@ -139,6 +159,7 @@ def javascript_batches_its_writes(node):
 CASES = [keys_are_quoted_and_divided_as_with_urllib, reads_share_a_request_only_with_the_option,
          a_bad_key_fails_no_other_read, a_failure_reaches_each_read,
          a_read_after_a_write_joins_no_earlier_request, a_cancellation_ends_no_other_read,
+         a_waiting_request_is_cancelled_with_its_last_read,
          event_loops_share_a_cache, an_override_sees_each_read, javascript_batches_its_writes]
 
 
