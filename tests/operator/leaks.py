@@ -126,15 +126,22 @@ def test_no_command_prints_a_secret(node):
     for line in (f"admin {ADMIN}==", f"token = {ADMIN}", f"join = {node.http},\n {ADMIN}@b:1"):
         write(node, "config", line)
         expect_in(expect_hidden(node, ADMIN, "--check-config", "--config=config"), "config:1")
+    for url, secret in ((f"http://admin:sesame,1;@{node.http}", "sesame"),
+                        (f"{node.http}?token=sesame", "sesame"), (f"kv-1:6000/{ADMIN}", ADMIN)):
+        expect_in(expect_hidden(node, secret, "--check-config", f"--join={url}"), "--join")
+    write(node, "config", output_of(node, "--print-config", "--node=1", f"--data={ADMIN}"))
+    expect_in(output_of(node, "--check-config", "--config=config", code=2), "write it out")
 
 
 def test_an_ordinary_value_is_printed(node):
     for path in ("certificates/cluster-ca.pem", "/nowhere/kvserver@1/authority",
-                 "Backups/kv-20270102T103000Z", f"{node.folder}/{ADMIN}"):
+                 "Backups/kv-2027-01-02T03h00m00Z", "kvData/k8sProd/node1", f"data/node-{ADMIN}",
+                 f"{node.folder}/{ADMIN}"):
         for name in ("data", "restore", "tls-ca", "join-ca"):
             expect_in(output_of(node, "--print-config", f"--{name}={path}"), path)
         expect_in(output_of(node, f"--config={path}", code=2), path)
-    for host in ("kvserver-7d9f8b6c5d-x2k4j", f"{ADMIN}.example", "[2001:db8:85a3::8A2e:370:7334]"):
+    for host in ("kvserver-7d9f8b6c5d-x2k4j", "ec2-k8s-Prod1-lb01", f"{ADMIN}.example",
+                 "[2001:db8:85a3::8A2e:370:7334]"):
         for name, value in (("allow-host", host), ("join", f"https://{host}:6000/"),
                             ("members", f"1={host}:7000,2={host}:7001")):
             expect_in(output_of(node, "--print-config", f"--{name}={value}"), value)

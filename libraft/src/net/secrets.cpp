@@ -42,22 +42,24 @@ int changes_in(std::string_view word) {
   return changes;
 }
 
-// Recognises hexadecimal digits, UUIDs and base64. The name of a pod has many changes too, but
-// neither capitals nor long runs.
+// Recognises hexadecimal digits, UUIDs and base64. A name such as k8s-Prod1-lb01 has many changes
+// too, but no long run.
 bool looks_random(std::string_view word) {
   if (word.size() < secret_bytes_min || changes_in(word) == 0) return false;
   std::string joined(word);
   std::erase(joined, '-');
   if (longest_run(word, Letters::xdigit) >= secret_bytes_min) return true;
   if (longest_run(joined, Letters::xdigit) >= 2 * secret_bytes_min) return true;
-  return changes_in(word) >= 5 && (longest_run(word, Letters::upper) != 0 ||
-                                   longest_run(word, Letters::alnum) >= secret_bytes_min);
+  const std::size_t run_min = longest_run(word, Letters::upper) != 0 ? 10 : secret_bytes_min;
+  return changes_in(word) >= 5 && longest_run(word, Letters::alnum) >= run_min;
 }
 
 // Whether the word ends with an extension, a domain or a port, or begins with a file that exists.
 // The root does not count, since base64 may begin with a slash.
 bool is_path_or_host(std::string_view word) {
-  word = word.substr(0, word.find_last_not_of(".:/") + 1);
+  // No alphabet of base64 has both.
+  if (word.find('/') != word.npos && word.find_first_of("-_") != word.npos) return true;
+  word = word.substr(0, word.find_last_not_of("./") + 1);
   const std::size_t mark = word.find_last_of(".:");
   if (mark != word.npos && word.size() - mark <= 10) return true;
   std::error_code ignored;
@@ -81,20 +83,36 @@ std::string unless_random(std::string_view word) {
   return looks_random(word) && !is_path_or_host(word) ? hidden_secret() : std::string(word);
 }
 
-std::string shown_word(std::string_view word) {
-  const std::size_t scheme = word.find("://");
-  const bool is_url = scheme != word.npos;
-  std::string shown(word.substr(0, is_url ? scheme + 3 : 0));
-  word.remove_prefix(shown.size());
+std::string shown_parts(std::string_view text) {
+  return with_parts(text, "@=,;'\"", unless_random);
+}
+
+std::string shown_value(std::string_view value) {
+  const std::size_t scheme = value.find("://");
+  const bool is_url = scheme != value.npos;
+  std::string shown = is_url ? shown_parts(value.substr(0, scheme)) + "://" : "";
+  if (is_url) value.remove_prefix(scheme + 3);
   // A path may have an @ too, as the instances of a systemd unit do.
-  const std::size_t user_end = word.rfind('@');
-  if (user_end != word.npos && (is_url || word.find(':') < std::min(user_end, word.find('/')))) {
+  const std::size_t user_end = value.rfind('@');
+  const bool has_host = is_url || value.find(':') < std::min(user_end, value.find('/'));
+  if (!has_host) return shown_parts(value);
+  if (user_end != value.npos) {
     shown += hidden_secret();
-    word.remove_prefix(user_end);
+    value.remove_prefix(user_end);
   }
-  const std::size_t query = is_url ? word.find_first_of("?#") : word.npos;
-  shown += with_parts(word.substr(0, query), "@=", unless_random);
-  return query == word.npos ? shown : shown + word[query] + hidden_secret();
+  const std::size_t query = value.find_first_of(is_url ? "?#" : "?");
+  shown += with_parts(value.substr(0, query), "/", shown_parts);
+  return query == value.npos ? shown : shown + value[query] + hidden_secret();
+}
+
+// Keeps the quotes and the punctuation that a message has around a value.
+std::string shown_word(std::string_view word) {
+  constexpr std::string_view marks = "'\"(),:;";
+  const std::size_t begin = word.find_first_not_of(marks);
+  if (begin == word.npos) return std::string(word);
+  const std::size_t end = word.find_last_not_of(marks) + 1;
+  return std::string(word).replace(begin, end - begin,
+                                   shown_value(word.substr(begin, end - begin)));
 }
 
 }  // namespace
@@ -107,9 +125,7 @@ std::string hidden_secret(std::string_view setting) {
 bool has_pem(std::string_view text) { return text.find(pem_begin) != text.npos; }
 
 std::string without_secrets(std::string_view text) {
-  const auto shown = [](std::string_view part) {
-    return with_parts(part, " \t\r\n,;'\"", shown_word);
-  };
+  const auto shown = [](std::string_view part) { return with_parts(part, " \t\r\n", shown_word); };
   if (!has_pem(text)) return shown(text);
   // The PEM text may be cut short, and then only a message's quote shows where it ends.
   const std::size_t last = text.rfind(pem_begin);
