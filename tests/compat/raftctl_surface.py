@@ -7,6 +7,7 @@ uses every command, flag and exit code of 9a52b7e, with each release's tool on t
 import os
 import re
 import shutil
+import socket
 import subprocess
 import sys
 
@@ -96,10 +97,12 @@ class Script:
 
     def lose_the_outcome(self):
         """The node dies while it waits for a new member."""
-        words = [self.raftctl, "add", "1", "3", self.addresses[3]]
-        with subprocess.Popen(words, cwd=self.folder) as tool:
-            wait_for([], lambda: "learner" in self.run("status 1").stdout, "a learner", PATIENCE)
-            self.nodes[1].stop(kill=True)
+        with socket.create_server((HOST, 0)) as silent:
+            silent.settimeout(PATIENCE)
+            words = [self.raftctl, "add", "1", "4", f"{HOST}:{silent.getsockname()[1]}"]
+            tool = subprocess.Popen(words, cwd=self.folder)
+            with silent.accept()[0]:
+                self.nodes[1].stop(kill=True)
             expect(tool.wait(PATIENCE) == 3, f"an unknown outcome exits with {tool.returncode}")
 
     def ask_for_later_things(self):
