@@ -61,7 +61,7 @@ raft::Result<StoreKind> choose_store(const std::string& data, std::optional<Stor
       "--store=" + std::string(to_string(*asked)) + ": " + data +
           " was begun with --store=" + std::string(to_string(present)) +
           "; leave --store out, or, to change it, remove this member from the cluster, "
-          "empty the directory and join again" +
+          "move its data away and join again" +
           if_lost};
 }
 
