@@ -7,6 +7,7 @@
 #include <deque>
 #include <map>
 
+#include <libraft/detail/secrets.hpp>
 #include <libraft/settings.hpp>
 
 namespace raft::control {
@@ -63,7 +64,9 @@ std::string shown(const std::string& word) {
   std::string plain(word.begin(), std::ranges::find_if_not(word, is_plain));
   const bool is_flag = word.starts_with('-') && !word.starts_with("---");
   if (is_flag && !word.starts_with("--")) plain = plain.substr(0, 2);
-  if (is_flag ? plain.size() >= 32 : plain != word || word.size() >= 16) return not_shown;
+  if (is_flag ? plain.size() >= 32 : plain != word || word.size() >= 16) {
+    return detail::hidden_secret();
+  }
   return "'" + plain + (plain == word ? "'" : word[plain.size()] == '=' ? "=...'" : "...'");
 }
 

@@ -54,8 +54,6 @@ struct Request {
 
 /// Precedes the syntax in an error of parse_request(), in every release.
 inline constexpr const char* usage_follows = "; usage: raftctl ";
-/// Stands for an argument in an error.
-inline constexpr const char* not_shown = "(not shown, since it may be a secret)";
 
 /// Error: invalid_argument, which says what is wrong and shows the command's syntax.
 Result<Request> parse_request(const std::vector<std::string>& words);
