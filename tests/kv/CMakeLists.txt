@@ -8,9 +8,10 @@ endif()
 if(NOT LIBRAFT_SANITIZE)
   raft_test(kv_memory_test SOURCES spare_memory_test.cpp USES kvserver_http libraft::raft)
   if(kvserver_jemalloc)
-    # Free pages return at once, so that the cases need not wait for jemalloc's thread.
+    # Free pages return at once, so that the cases need not wait for jemalloc's thread. Huge pages
+    # would be too coarse for so little data.
     raft_register(kv_memory_test.jemalloc
-      COMMAND env LD_PRELOAD=${kvserver_jemalloc} MALLOC_CONF=narenas:1,dirty_decay_ms:0
+      COMMAND env LD_PRELOAD=${kvserver_jemalloc} MALLOC_CONF=narenas:1,dirty_decay_ms:0,thp:never
               $<TARGET_FILE:kv_memory_test> "[memory]~[glibc],[jemalloc]")
   endif()
   add_subdirectory(../sim/kv sim)
