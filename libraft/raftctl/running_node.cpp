@@ -9,6 +9,7 @@
 #include <thread>
 
 #include <libraft/file_snapshot.hpp>
+#include <libraft/offline.hpp>
 #include <libraft/settings.hpp>
 #include "answer.hpp"
 #include "commands.hpp"
@@ -74,7 +75,14 @@ bool is_used_by_node(const fs::path& path, const std::string& directory) {
   });
 }
 
-Outcome save_backup(Answer& answer, const std::string& target) {
+/// A node that is cut off may know less than the last backup does.
+void check_is_not_older(const std::string& download, const std::string& target) {
+  const Result<SnapshotFile> present = verify_backup(target);
+  if (!present || present->last.index <= verify_backup(download).value().last.index) return;
+  throw Failure({Errc::conflict, target + " is newer than this node's state; choose another file"});
+}
+
+Outcome save_backup(Answer& answer, const std::string& target, bool is_stale) {
   const DelayedSignals signals;
   // Each process has a file of its own, because two may write the same target at once.
   const std::string download = target + "." + std::to_string(::getpid()) + ".download";
@@ -84,6 +92,7 @@ Outcome save_backup(Answer& answer, const std::string& target) {
       restore_file(bytes, download).value();
     }
     const std::string description = describe_backup(download);
+    if (is_stale) check_is_not_older(download, target);
     replace_path(download, target).value();
     print(description);
     return {};
@@ -158,7 +167,7 @@ Outcome operate_running_node(const control::Request& request,
   }
   Result<Answer> answer = Answer::ask(request.directory, words);
   if (!answer) return {Exit::no_node, answer.error().detail};
-  if (request.verb == Verb::backup) return save_backup(*answer, target);
+  if (request.verb == Verb::backup) return save_backup(*answer, target, request.is_stale);
   const bool is_query = request.verb == Verb::status || request.verb == Verb::metrics;
   std::string text;
   Outcome outcome =

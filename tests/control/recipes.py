@@ -80,7 +80,12 @@ def members_are_drained_moved_replaced_and_added(folder):
     nodes += [four, five]
     (four.directory / ".gitkeep").touch()
     (four.directory / "store").mkdir()
-    must("join", four.directory, "--id=4", f"--cluster={one.cluster()}", f"--through={one.address}")
+    join = ["join", four.directory, "--id=4", f"--cluster={one.cluster()}",
+            f"--through={one.address}"]
+    (four.directory / ".store/table").mkdir(parents=True)
+    exits(1, "it has .store", *join)
+    (four.directory / ".store").rename(four.directory / ".snapshot")
+    exits(0, "store is the program's data_dir", *join)
     four.run()
     five.run()
     must(*advice_in(five.shows("raftctl add", 1), "add", DIRECTORY=two.directory))
@@ -449,6 +454,9 @@ def bad_input_changes_nothing(folder):
     node.answers("count", "1")
     backup, empty, other = folder / "backup", folder / "empty", folder / "other"
     must("backup", node.directory, backup)
+    older = backup.read_bytes()
+    node.answers("count", "2")
+    must("backup", node.directory, backup, "--stale")
     for target in (folder, "/dev/null", node.directory / "identity", node.directory / "log/LOG"):
         exits(2, str(target), "backup", node.directory, target)
     exits(1, "No such file", "backup", node.directory, folder / "missing/backup")
@@ -499,6 +507,8 @@ def bad_input_changes_nothing(folder):
     for verb, *rest in (("status", "--wait=1h"), ("backup", backup, "--stale")):
         MockNode(other, b"exit 2 it does not take that; usage: raftctl ...\n")
         exits(1, "release of libraft is too old", verb, other, *rest)
+    MockNode(other, b"data %d\n%sexit 0 \n" % (len(older), older))
+    exits(1, "is newer than this node's state", "backup", other, backup, "--stale")
     whole = b"data %d\n%s" % (len(before[backup]), before[backup])
     for answer in (whole, whole[:-1], whole + b"exit 1 failed\n", b"data 3\nabcexit 0 \n"):
         MockNode(other, answer)
