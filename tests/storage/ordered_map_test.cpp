@@ -207,6 +207,14 @@ TEST_CASE("walks pass over an erased key about once, also beside writes", "[stor
   CHECK(passed < 2 * keys);
   under.settle();
   CHECK(under.keys({}).empty());
+
+  // Keys that are not committed yet must not each cost a pass.
+  for (std::uint64_t key = 0; key < 50; ++key) under.put(name(key), "");
+  rocksdb::get_perf_context()->Reset();
+  int visits = 0;
+  under.map->walk({"p"}, [&](BytesView, BytesView) { return ++visits > 0; });
+  CHECK(visits == 50);
+  CHECK(rocksdb::get_perf_context()->internal_delete_skipped_count < 2 * keys);
 }
 
 // Would catch a map that forgets some of them, when they are too many to remember.

@@ -695,6 +695,7 @@ MapScan::MapScan(const MapDatabase& database, BytesView generation, const Ordere
   options.fill_cache = staged != nullptr;
   // A replacement flushes its tombstones before the keys beneath them are read again.
   at_ = open_iterator(*database.get(), options, RangeTombstones::in_tables_only);
+  stored_ = at_.get();
   if (staged != nullptr) at_.reset(staged->batch().NewIteratorWithBase(at_.release()));
   Bytes from = range.after ? Bytes(generation).append(*range.after) : prefix_;
   if (!is_descending_) {
@@ -709,6 +710,8 @@ MapScan::MapScan(const MapDatabase& database, BytesView generation, const Ordere
 void MapScan::next() {
   if (is_descending_) return at_->Prev();
   if (staged_ == nullptr || !staged_->is_in_gap(to_view(at_->key()))) return at_->Next();
+  // At a key that is only staged, `stored_` is ahead, and a seek would cross its tombstones again.
+  if (!stored_->Valid() || stored_->key() != at_->key()) return at_->Next();
   seek(at_->key().ToString() + '\0');
 }
 

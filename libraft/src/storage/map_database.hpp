@@ -198,6 +198,7 @@ class MapScan {
   const rocksdb::Slice end_slice_;
   const bool is_descending_;
   std::unique_ptr<rocksdb::Iterator> at_;
+  const rocksdb::Iterator* stored_ = nullptr;  // The part of `at_` that reads the database.
 };
 
 }  // namespace raft::storage
