@@ -37,7 +37,7 @@ class WaitTimeout : public TestFailure {
 struct LIBRAFT_STD_ABI TestOptions {
   std::uint64_t nodes = 3;  ///< The number of initial nodes. Node ids start at 1.
   /// The options of every node. TestCluster overwrites the fields `group` and `founding`, and
-  /// refuses `founding.from_store` and `founding.backup`.
+  /// refuses `founding.backup`.
   ///
   /// If `retention` is left at its default, TestCluster sets `retention.trailing_entries` to 0, so
   /// that a snapshot compacts the log. A test that changes `retention` should set
@@ -102,7 +102,8 @@ class TestCluster {
   /// Runs the final checks. Ends the tasks and compares the nodes' state machines. Then loads a
   /// running node's state into a fresh state machine, which must have the same digest. Throws any
   /// invariant violation, even one that the test has already caught. Call this last in a test:
-  /// afterwards the test may only inspect the cluster.
+  /// afterwards the test may only inspect the cluster. After an upgrade, it also applies commands
+  /// to a fresh machine, whose snapshot the earlier release must load.
   void finish();
 
   // --- looking ---

@@ -38,8 +38,6 @@ TEST_CASE("an earlier machine of the wrong kind is refused where it should run",
 
 TEST_CASE("the fields of a store are refused beside a volatile machine", "[settings]") {
   const auto machine = sound(Kind::in_memory).machine;
-  check_refusal({.machine = machine, .fills_disk = true}, "fills_disk needs");
-  check_refusal({.machine = machine, .tears_appends = true}, "tears_appends needs");
   check_refusal({.machine = machine, .durable_machine = sound(Kind::durable).durable_machine},
                 "set only one");
 }
@@ -61,10 +59,18 @@ TEST_CASE("a cluster refuses the options that it would overwrite", "[settings]")
   const auto start = [](const GroupOptions& group) {
     TestCluster(sound(Kind::in_memory), 1, {.group = group}).finish();
   };
-  CHECK_THROWS_WITH(start({.founding = {.from_store = true}}), Contains("from_store"));
+  CHECK_NOTHROW(start({.founding = {.from_store = true}}));  // A program may leave it set.
   CHECK_THROWS_WITH(start({.founding = {.backup = "file"}}), Contains("backup"));
   CHECK_THROWS_WITH(start({.machine_version = 3}), Contains("contradicts"));
   CHECK_NOTHROW(start({.founding = bootstrap_alone(), .machine_version = 2}));
+}
+
+// One function may build the subjects of both kinds.
+TEST_CASE("a store's settings beside a volatile machine only get a note", "[settings]") {
+  Subject subject = sound(Kind::in_memory);
+  subject.fills_disk = subject.tears_appends = true;
+  CHECK_NOTHROW(TestCluster(subject, 1).finish());
+  CHECK_THAT(unused_settings(subject, {}).at(0), Contains("durable_machine"));
 }
 
 TEST_CASE("a search with fewer faults names what it leaves unused", "[settings]") {

@@ -21,10 +21,6 @@ std::optional<std::string> objection_to_machines(const Subject& subject, bool up
     return "Subject::machine would never run beside Subject::durable_machine: set only one of them";
   }
   if (subject.machine_version == 0) return "Subject::machine_version must be at least 1";
-  if (subject.machine && (subject.fills_disk || subject.tears_appends)) {
-    return std::string(subject.fills_disk ? "Subject::fills_disk" : "Subject::tears_appends") +
-           " needs Subject::durable_machine, because Subject::machine has no files";
-  }
   if (!upgrades || has_earlier_machine(subject)) return std::nullopt;
   if (subject.earlier_machine) {
     return "Subject::durable_machine needs Subject::earlier_durable_machine, not earlier_machine";
@@ -52,6 +48,9 @@ std::optional<std::string> objection_to_search(const Subject& subject, const Opt
 
 std::vector<std::string> unused_settings(const Subject& subject, const Options& options) {
   std::vector<std::string> notes;
+  if (subject.machine && (subject.fills_disk || subject.tears_appends)) {
+    notes.emplace_back("fills_disk and tears_appends need Subject::durable_machine");
+  }
   if (options.faults == Options::every_fault()) return notes;
   const bool names_earlier = subject.earlier_machine || subject.earlier_durable_machine;
   if (names_earlier && !options.faults.contains(Fault::upgrade)) {

@@ -143,8 +143,8 @@ TestCluster::Impl::Impl(Subject given, std::uint64_t seed, const TestOptions& ch
   const GroupOptions& group = options.group;
   require(group.machine_version == 1 || group.machine_version == subject.machine_version,
           "TestOptions::group.machine_version contradicts Subject::machine_version");
-  require(!group.founding.from_store && group.founding.backup.empty(),
-          "TestOptions::group.founding has from_store or backup, which only real nodes can test");
+  require(group.founding.backup.empty(),
+          "TestOptions::group.founding has a backup, which only real nodes can test");
   require(options.nodes > 0, "TestOptions::nodes must be at least 1");
   require(!options.starts_earlier || subject.machine_version > 1,
           "TestOptions::starts_earlier needs a Subject::machine_version above 1");
