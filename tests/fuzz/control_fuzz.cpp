@@ -11,6 +11,7 @@
 #include "control/channel.hpp"
 #include "control/request.hpp"
 #include "util/assert.hpp"
+#include "util/printable.hpp"
 
 namespace {
 
@@ -24,7 +25,7 @@ bool is_printable(std::string_view text) {
 void check(const Request& request) {
   const auto is = [&](auto... verbs) { return ((request.verb == verbs) || ...); };
   RAFT_ASSERT(!request.directory.empty());
-  RAFT_ASSERT(is_printable(shell_word(request.directory)));
+  RAFT_ASSERT(is_printable(raft::util::shell_word(request.directory)));
   RAFT_ASSERT(request.id || !is(Verb::add, Verb::remove, Verb::trust, Verb::join, Verb::recover));
   RAFT_ASSERT(request.addresses.empty() != is(Verb::add, Verb::join));
   RAFT_ASSERT(request.file.empty() != is(Verb::backup, Verb::restore));
