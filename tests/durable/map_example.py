@@ -32,7 +32,7 @@ with scratch() as folder:
             answers(node, "get n", str(30 * run))
         for line, wanted in REQUESTS:
             answers(nodes[run], line, wanted)
-        expect(nodes[run].ask("add " + "k" * (9 << 20)).startswith("error: "), "it is not too large")
+        expect(nodes[run].ask("add " + "k" * (9 << 20)).startswith("error: "), "no refusal")
         for count in range(30 * run + 1, 30 * run + 31):
             answers(nodes[count % 3], "add n 1", str(count))
         for node in nodes:

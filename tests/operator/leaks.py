@@ -101,14 +101,15 @@ def test_no_setting_prints_a_secret(node):
     names = re.findall(r"^([a-z-]+) = ", output_of(node, "--print-config"), re.M)
     expect({"node", "join-ca", "config"} < set(names), names)
     usual = {"KVSERVER_NODE": "1", "KVSERVER_BOOTSTRAP": "true", "KVSERVER_TLS_CA": "ca.pem",
-             "KVSERVER_TLS_CERT": "node-1.pem", "KVSERVER_TLS_KEY": "node-1.key"}
+             "KVSERVER_TLS_CERT": "node-1.pem", "KVSERVER_TLS_KEY": "node-1.key",
+             "KVSERVER_CONFIG": "config"}
     for value, secret in misplaced_secrets(node):
         for name in names:
             given = usual | {"KVSERVER_" + name.upper().replace("-", "_"): value}
             # The file is overridden, so a warning quotes both values.
             write(node, "config", f"{name} = {' '.join(value.split())}/\n")
             for action in ("--print-config", "--check-config"):
-                output = expect_hidden(node, secret, action, **{"KVSERVER_CONFIG": "config"} | given)
+                output = expect_hidden(node, secret, action, **given)
                 expect("not shown" not in output or name in output, f"{name} is unnamed: {output}")
 
 
