@@ -232,10 +232,13 @@ def the_variables_for_proxies_are_ignored(client: Client) -> None:
 
 def bad_settings_are_refused(client: Client) -> None:
     for settings in ({"urls": dead_url().replace("http", "ftp")}, {"ca": "absent.pem"},
-                     {"token": "a\r\nB: c"}, {"token": "admin " + ADMIN}, {"key": client.ca},
-                     {"timeout": 0}):
+                     {"token": "a\r\nB: c"}, {"token": "admin " + ADMIN}, {"key": client.ca}):
         client.start()
         fails(client.open(patience=0, **settings) or client("get", b"key"), 0, None, "no")
+    client.start()
+    # The C++ client leaves the check of its timeout to the server.
+    refusal = (400, "bad_request") if client.name in ("cpp", "kvctl") else (0, None)
+    fails(client.open(timeout=0) or client("get", b"key"), *refusal, "no", b"timeout")
     client.start(KV_TOKEN_FILE="absent.token")
     # kvctl does not print the name of a missing token file, since that may be the token itself.
     named = b"KV_TOKEN_FILE" if client.name == "kvctl" else b"absent.token"
