@@ -125,8 +125,11 @@ def a_backup_is_restored_and_a_lost_majority_recovered(folder):
     last_index = int(three.ask("index"))
     one.lose_disk()
     two.stop(kill=True)
-    three.shows("the majority is lost(.|\n)*Recover from a lost majority", 1)
-    exits(0, f"up to index {last_index}\n", "backup", three.directory, backup, "--stale")
+    status = three.shows("the majority is lost(.|\n)*Recover from a lost majority", 1)
+    # Between the two failures, a new leader may have committed its first entry.
+    applied = int(re.search(r"applied (\d+)", status)[1])
+    expect(applied >= last_index, status)
+    exits(0, f"up to index {applied}\n", "backup", three.directory, backup, "--stale")
     exits(1, "has not caught up", "status", three.directory, "--wait=0s")
     recovery = ["recover", three.directory, "--id=3"]
     exits(1, "is in use", *recovery, "--yes")
