@@ -93,6 +93,7 @@ class Life:
             Path(f"/proc/{node.process.pid}/clear_refs").write_text("5")  # Resets the peak.
         term, begun = self.cluster.leadership()[1], time.monotonic()
         yield
+        wait_ready(self.nodes, PHASE_SECONDS_MAX)
         seconds = time.monotonic() - begun
         time.sleep(aftermath)
         wait_ready(self.nodes, PHASE_SECONDS_MAX)
