@@ -31,6 +31,7 @@ if(NOT LIBRAFT_SANITIZE MATCHES thread)
       full_map_test.cpp
       kv_engine_test.cpp
       map_shortage_test.cpp
+      open_tables_test.cpp
       ordered_map_test.cpp
       rocks_errors_test.cpp
       rocks_power_cut_test.cpp

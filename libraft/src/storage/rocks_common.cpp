@@ -274,6 +274,8 @@ rocksdb::Options common_options(const std::shared_ptr<RocksWarnings>& warnings) 
   options.compression = rocksdb::kNoCompression;
   options.bottommost_compression = rocksdb::kNoCompression;
   options.max_open_files = 256;
+  // RocksDB would split that limit among 64 shards, and a full shard would keep reopening tables.
+  options.table_cache_numshardbits = 0;
   // RocksDB would start 15 threads to open at most 16 tables, and abort if one is refused.
   options.max_file_opening_threads = 1;
   // RocksDB would allocate 22 MiB ahead, and on a short disk keep whatever part of that it gets.
