@@ -183,6 +183,9 @@ TEST_CASE("random walks between writes visit what a map holds", "[storage][map]"
 // Catches the deletion of a prefix whose time grows with the square of its keys.
 TEST_CASE("walks pass over an erased key about once, also beside writes", "[storage][map]") {
   constexpr std::uint64_t keys = 4000;
+  // A follower that is behind applies writes and a deletion in one commit.
+  const bool are_writes_staged = GENERATE(false, true);
+  CAPTURE(are_writes_staged);
   const auto name = [](std::uint64_t number) { return "p" + std::to_string(10'000 + number); };
   UnderTest under(true);
   for (std::uint64_t key = 0; key < keys; ++key) under.put(name(key), "");
@@ -191,8 +194,9 @@ TEST_CASE("walks pass over an erased key about once, also beside writes", "[stor
   rocksdb::get_perf_context()->Reset();
   std::vector<Bytes> seen;
   do {
-    for (int write = 0; write < 5; ++write) under.put(name(random.below(keys)), "");
     under.settle();
+    for (int write = 0; write < 5; ++write) under.put(name(random.below(keys)), "");
+    if (!are_writes_staged) under.settle();
     const Bytes elsewhere = "q" + name(random.below(keys));
     under.map->walk({elsewhere}, [](BytesView, BytesView) { return false; });
     seen.clear();

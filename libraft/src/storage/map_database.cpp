@@ -662,7 +662,7 @@ BytesView StagedChanges::skip_gap(BytesView from) const {
   for (const Gap& gap : gaps_) {
     if (!gap.holds(from)) continue;
     const auto key = gap.keys.lower_bound(from);
-    return key != gap.keys.end() ? *key : gap.to;
+    return key != gap.keys.end() ? *key : skip_gap(gap.to);
   }
   return from;
 }
@@ -682,7 +682,8 @@ void StagedChanges::clear() {
 
 MapScan::MapScan(const MapDatabase& database, BytesView generation, const OrderedMap::Range& range,
                  const rocksdb::Snapshot* snapshot, StagedChanges* staged)
-    : staged_(staged),
+    : db_(database.get()),
+      staged_(staged),
       prefix_(Bytes(generation).append(range.prefix)),
       end_(end_of(prefix_)),
       end_slice_(to_slice(end_)),
@@ -694,8 +695,7 @@ MapScan::MapScan(const MapDatabase& database, BytesView generation, const Ordere
   // each would read the same blocks again, which may hold large values.
   options.fill_cache = staged != nullptr;
   // A replacement flushes its tombstones before the keys beneath them are read again.
-  at_ = open_iterator(*database.get(), options, RangeTombstones::in_tables_only);
-  stored_ = at_.get();
+  at_ = open_iterator(*db_, options, RangeTombstones::in_tables_only);
   if (staged != nullptr) at_.reset(staged->batch().NewIteratorWithBase(at_.release()));
   Bytes from = range.after ? Bytes(generation).append(*range.after) : prefix_;
   if (!is_descending_) {
@@ -709,16 +709,21 @@ MapScan::MapScan(const MapDatabase& database, BytesView generation, const Ordere
 
 void MapScan::next() {
   if (is_descending_) return at_->Prev();
-  if (staged_ == nullptr || !staged_->is_in_gap(to_view(at_->key()))) return at_->Next();
-  // At a key that is only staged, `stored_` is ahead, and a seek would cross its tombstones again.
-  if (!stored_->Valid() || stored_->key() != at_->key()) return at_->Next();
-  seek(at_->key().ToString() + '\0');
+  const bool is_in_gap = looked_up_ || (staged_ != nullptr && staged_->is_in_gap(full_key()));
+  is_in_gap ? seek(Bytes(full_key()) + '\0') : at_->Next();
 }
 
 void MapScan::seek(BytesView from) {
   if (staged_ == nullptr) return at_->Seek(to_slice(from));
-  at_->Seek(to_slice(staged_->skip_gap(from)));
-  if (at_->status().ok()) staged_->add_gap(from, valid() ? to_view(at_->key()) : end_);
+  const BytesView first = staged_->skip_gap(from);
+  if (first < end_ && staged_->is_in_gap(first)) {
+    Record& record = looked_up_.emplace(Record{Bytes(first)});
+    record.status = staged_->batch().GetFromBatchAndDB(db_, {}, record.key, &record.value);
+  } else {
+    looked_up_.reset();
+    at_->Seek(to_slice(first));
+  }
+  if (status().ok()) staged_->add_gap(from, valid() ? full_key() : end_);
 }
 
 }  // namespace raft::storage

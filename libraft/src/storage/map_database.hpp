@@ -150,7 +150,7 @@ class StagedChanges {
   rocksdb::Status put(BytesView key, BytesView value);
   rocksdb::Status erase(BytesView key);
   bool is_in_gap(BytesView key) const;
-  /// The first place at or behind `from` where a key may be.
+  /// The first place at or behind `from` where a key may be. If that is in a gap, a key is there.
   BytesView skip_gap(BytesView from) const;
   /// A scan from `from` has found nothing in front of `to`.
   void add_gap(BytesView from, BytesView to);
@@ -183,22 +183,34 @@ class MapScan {
   MapScan(const MapScan&) = delete;
   MapScan& operator=(const MapScan&) = delete;
 
-  bool valid() const { return at_->Valid() && to_view(at_->key()).starts_with(prefix_); }
+  bool valid() const {
+    return (looked_up_ ? looked_up_->status.ok() : at_->Valid()) && full_key().starts_with(prefix_);
+  }
   void next();
-  BytesView key() const { return to_view(at_->key()).substr(1); }
-  BytesView value() const { return to_view(at_->value()); }
-  rocksdb::Status status() const { return at_->status(); }
+  BytesView key() const { return full_key().substr(1); }
+  BytesView value() const { return looked_up_ ? looked_up_->value : to_view(at_->value()); }
+  rocksdb::Status status() const { return looked_up_ ? looked_up_->status : at_->status(); }
 
  private:
+  struct Record {
+    Bytes key;
+    Bytes value{};
+    rocksdb::Status status{};
+  };
+
+  BytesView full_key() const { return looked_up_ ? looked_up_->key : to_view(at_->key()); }
   void seek(BytesView from);
 
+  rocksdb::DB* const db_;
   StagedChanges* const staged_;
   const Bytes prefix_;
   const Bytes end_;
   const rocksdb::Slice end_slice_;
   const bool is_descending_;
   std::unique_ptr<rocksdb::Iterator> at_;
-  const rocksdb::Iterator* stored_ = nullptr;  // The part of `at_` that reads the database.
+  // In a gap, the scan looks each key up. If a key is only staged, `at_` would read all tombstones
+  // up to the next stored key.
+  std::optional<Record> looked_up_;
 };
 
 }  // namespace raft::storage
