@@ -221,6 +221,24 @@ TEST_CASE("walks pass over an erased key about once, also beside writes", "[stor
   CHECK(rocksdb::get_perf_context()->internal_delete_skipped_count < 2 * keys);
 }
 
+// Catches a range that stays slow to walk because it was once empty.
+TEST_CASE("repeated walks do not search for each key", "[storage][map]") {
+  UnderTest under(true);
+  const auto walk = [&] {
+    int visits = 0;
+    under.map->walk({"p"}, [&](BytesView, BytesView) { return ++visits > 0; });
+    return visits;
+  };
+  REQUIRE(walk() == 0);
+  for (int key = 0; key < 100; ++key) under.put("p" + std::to_string(key), "");
+  under.settle();
+  rocksdb::SetPerfLevel(rocksdb::kEnableCount);
+  rocksdb::PerfContext& counts = *rocksdb::get_perf_context();
+  counts.Reset();
+  for (int round = 0; round < 20; ++round) REQUIRE(walk() == 100);
+  CHECK(counts.get_from_memtable_count + counts.seek_on_memtable_count < 300);
+}
+
 // Would catch a map that forgets some of them, when they are too many to remember.
 TEST_CASE("walks find all keys that are put where there were none", "[storage][map]") {
   UnderTest under(GENERATE(false, true));

@@ -640,9 +640,8 @@ rocksdb::Status StagedChanges::put(BytesView key, BytesView value) {
   constexpr std::size_t gap_keys_max = 1024;
   for (Gap& gap : gaps_) {
     if (!gap.holds(key)) continue;
-    gap.keys.emplace(key);
-    if (gap.keys.size() > gap_keys_max)
-      gap.to = gap.keys.extract(std::prev(gap.keys.end())).value();
+    gap.keys.emplace(key, 0);
+    if (gap.keys.size() > gap_keys_max) gap.end_at(gap.keys.rbegin()->first);
   }
   return batch_.Put(to_slice(key), to_slice(value));
 }
@@ -658,11 +657,18 @@ bool StagedChanges::is_in_gap(BytesView key) const {
   return std::ranges::any_of(gaps_, [key](const Gap& gap) { return gap.holds(key); });
 }
 
-BytesView StagedChanges::skip_gap(BytesView from) const {
-  for (const Gap& gap : gaps_) {
+BytesView StagedChanges::skip_gap(BytesView from) {
+  // A scan in slices sees a key twice before it erases it. A key that stays longer ends its gap,
+  // because keys in a gap are slower to read.
+  constexpr int visits_max = 2;
+  for (Gap& gap : gaps_) {
     if (!gap.holds(from)) continue;
     const auto key = gap.keys.lower_bound(from);
-    return key != gap.keys.end() ? *key : skip_gap(gap.to);
+    if (key != gap.keys.end()) {
+      if (++key->second <= visits_max) return key->first;
+      gap.end_at(key->first);
+    }
+    return skip_gap(gap.to);
   }
   return from;
 }

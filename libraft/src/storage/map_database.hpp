@@ -4,6 +4,7 @@
 
 #include <array>
 #include <atomic>
+#include <map>
 #include <memory>
 #include <optional>
 #include <set>
@@ -151,7 +152,7 @@ class StagedChanges {
   rocksdb::Status erase(BytesView key);
   bool is_in_gap(BytesView key) const;
   /// The first place at or behind `from` where a key may be. If that is in a gap, a key is there.
-  BytesView skip_gap(BytesView from) const;
+  BytesView skip_gap(BytesView from);
   /// A scan from `from` has found nothing in front of `to`.
   void add_gap(BytesView from, BytesView to);
   void clear();
@@ -161,9 +162,13 @@ class StagedChanges {
     Bytes from;
     Bytes to;
     /// The keys that were put into the gap since, and still exist. Clients keep writing to a prefix
-    /// while it is deleted, and one such key must not end the gap.
-    std::set<Bytes, std::less<>> keys{};
+    /// while it is deleted, and one such key must not end the gap. Each has its number of visits.
+    std::map<Bytes, int, std::less<>> keys{};
     bool holds(BytesView key) const { return from <= key && key < to; }
+    void end_at(BytesView key) {
+      to = key;
+      keys.erase(keys.lower_bound(to), keys.end());
+    }
   };
 
   // A key that is written twice in one batch is found as it was written last.
