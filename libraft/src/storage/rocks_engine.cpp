@@ -429,7 +429,7 @@ class RocksEngine::Impl {
   static Error with_missing_file(Error error) {
     if (error.detail.find("No such file") != std::string::npos) {
       error.code = Errc::data_missing;
-      error.detail += std::string("; bring the file back, or, ") + util::rejoin_advice;
+      error.detail.append("; bring the file back, or, ").append(util::rejoin_advice);
     }
     return error;
   }
