@@ -5,6 +5,7 @@
 #include <functional>
 #include <memory>
 #include <string>
+#include <vector>
 
 #include "maintenance/lasting_faults.hpp"
 #include "scenarios/scenarios.hpp"
@@ -65,6 +66,33 @@ TEST_CASE("V38 does not expect a leader to know a silent voter's shortage", "[si
   for (const NodeId id : yard.world.ids()) {
     CHECK(faults.seems_to_have_room(id) == (id == silent && !has_reported));
   }
+}
+
+TEST_CASE("V37 takes two nodes that cannot be dialled for partitioned", "[sim][liveness]") {
+  Profile profile = profile_of(3);
+  profile.allowed = {Fault::one_way};
+  Yard yard(profile);
+  Stage stage(yard);
+  maintenance::LastingFaults faults(stage);
+  const std::vector<NodeId> followers = stage.followers();
+  for (const NodeId id : followers) {
+    faults.strike(id, maintenance::LastingFaults::Kind::undialable);
+    yard.world.run_for(5s);
+    const auto& peers = yard.world.node(followers.front()).process->host().connected();
+    CHECK(faults.cannot_dial_each_other(followers) == !peers.contains(followers.back()));
+    CHECK_FALSE(faults.cannot_dial_each_other({id}));
+  }
+  CHECK(faults.cannot_dial_each_other(followers));
+}
+
+TEST_CASE("a slow leader that hands over in the quiet phase is not A7", "[sim][liveness]") {
+  Profile profile = profile_of(3, GENERATE(range<std::uint64_t>(1, 13)));
+  profile.machine_blocks = false;
+  Yard yard(profile);
+  Inquiries& inquiries = yard.clients.front().inquiries();
+  yard.keep_doing(200ms, [&] { inquiries.propose(NodeId{1}, {inquiries.fresh_command()}, {}); });
+  yard.play(scenarios::slows_leader);
+  CHECK(yard.violation() == "");
 }
 
 TEST_CASE("a write that a sync has held up until the leader's loss is not V22", "[sim][liveness]") {

@@ -14,8 +14,6 @@ namespace {
 
 using namespace std::chrono_literals;
 
-;
-
 /// Keeps the events of a paused process, and runs them latest first.
 struct Backwards final : Loop, LogWatch {
   void after(Duration, Events::Function function) override { due.push_back(std::move(function)); }
@@ -200,6 +198,19 @@ TEST_CASE("a node whose write hangs on a stalled disk comes back too", "[sim][re
     if (is_reached) CHECK(scene.violation().empty());
   }
   CHECK(is_reached);
+}
+
+TEST_CASE("a member whose disk hangs is no member without room", "[sim][regression]") {
+  Profile profile = profile_of(3, GENERATE(range<std::uint64_t>(1, 25)));
+  profile.only_core_recovers = profile.rest_is_cramped = profile.is_durable = true;
+  profile.allowed = {Fault::stalled_disk};
+  profile.group.retention.trailing_entries = 0;
+  profile.group.retention.snapshot_log_entries = 1;
+  profile.group.limits.inflight_appends_max = 1;
+  profile.group.timing.snapshot_patience = 1s;
+  CalmCluster scene(profile);
+  scene.liveness.judge();
+  CHECK(scene.violation() == "");
 }
 
 // No replica heals during a split, which outlasts the wrong state that has caused it.

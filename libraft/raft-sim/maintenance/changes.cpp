@@ -133,10 +133,11 @@ class MemberChanger {
         " after a change of the members " + from + " to " + newest_members() + faults_.describe();
     stage_.require(is_excused || has_sound_member(), "V37", "no state is sound" + what);
     // Writes may stop if the change removed or demoted the leader, and too many of the remaining
-    // voters are cut off to form a quorum.
+    // voters are cut off, or cannot dial each other, to form a quorum.
     const auto is_connected = [&](NodeId id) { return std::ranges::count(cut_off, id) == 0; };
-    const bool is_partitioned =
-        !stage_.members().is_voter(leader) && !core::has_quorum(stage_.members(), is_connected);
+    const bool is_partitioned = !stage_.members().is_voter(leader) &&
+                                (!core::has_quorum(stage_.members(), is_connected) ||
+                                 faults_.cannot_dial_each_other(stage_.members().voters()));
     stage_.require(is_excused || is_partitioned || goes_on, "V37", "writes stop" + what);
     return goes_on;
   }
@@ -209,7 +210,7 @@ class MemberChanger {
         core::has_quorum(present, [&](NodeId id) { return faults_.seems_to_have_room(id); });
     return next && core::has_quorum(*next, [&](NodeId id) {
              return present.find(id) != nullptr && faults_.is_well(id) &&
-                    (faults_.has_room(id) || !needs_room) &&
+                    !faults_.is_stranded(id) && (faults_.has_room(id) || !needs_room) &&
                     world_.replica(id)->core().log().last_index() >=
                         world_.checkers().membership().index;
            });

@@ -66,8 +66,12 @@ void Directory::applies(GroupId group, BytesView command) {
 void Directory::turn_ended() {
   for (auto& [group, own] : replicas) {
     const replica::HostedGroup* const hosted = node.hosted(group);
-    if (hosted == nullptr || hosted->replica() == nullptr || !own.lineage->is_rightful) continue;
+    if (hosted == nullptr || hosted->replica() == nullptr) continue;
     const core::Core& core = hosted->replica()->core();
+    if (!own.lineage->is_rightful) {
+      if (core.is_leader()) fleet_.end_revival(*this);
+      continue;
+    }
     const std::optional<Error> failure = hosted->failure();
     if (!failure) {
       follow(own, core);
@@ -247,12 +251,27 @@ void Fleet::elected(const Lineage& lineage, Directory& winner) {
   world_.later({}, [this, &winner] {
     const NodeId id = winner.node.id;
     note(world_, id, "a leader dies as it is elected");
-    for (const NodeId other : ids()) {
-      if (other != id) world_.network().reset(id, other);
-    }
-    stop(winner);
+    stop_unheard(winner);
     bring_back_old_directory(id);
   });
+}
+
+/// Stops an old data directory that has become the leader of a deleted group. Nothing tells that
+/// group from a new one with the same id, so the manual forbids starting such a directory.
+void Fleet::end_revival(Directory& leader) {
+  if (&leader == &directory(leader.node.id)) return;
+  world_.later({}, [this, &leader] {
+    note(world_, leader.node.id, "a deleted group elects a leader");
+    stop_unheard(leader);
+  });
+}
+
+/// Crashes the process, and drops the messages that it has sent but that have not arrived.
+void Fleet::stop_unheard(Directory& directory) {
+  for (const NodeId other : ids()) {
+    if (other != directory.node.id) world_.network().reset(directory.node.id, other);
+  }
+  stop(directory);
 }
 
 bool Fleet::is_calm() const {

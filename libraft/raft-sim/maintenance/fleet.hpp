@@ -112,6 +112,8 @@ class Fleet {
   void stop(Directory& directory);
   void members_changed(const Lineage& lineage);
   void elected(const Lineage& lineage, Directory& winner);
+  void end_revival(Directory& leader);
+  void stop_unheard(Directory& directory);
   void end_disruption();
   bool strikes(const Lineage& lineage);
   Duration draw_length();

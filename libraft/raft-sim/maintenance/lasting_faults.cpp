@@ -201,4 +201,18 @@ std::vector<NodeId> LastingFaults::cut_off_unseen() const {
   return ids;
 }
 
+bool LastingFaults::cannot_dial_each_other(const std::vector<NodeId>& ids) const {
+  return ids.size() > 1 && std::ranges::all_of(ids, [&](NodeId id) { return is_undialable(id); });
+}
+
+bool LastingFaults::is_stranded(NodeId id) const {
+  const Index compacted = world_.replica(stage_.leader())->core().log().base().last.index;
+  return is_undialable(stage_.leader()) &&
+         world_.replica(id)->core().log().last_index() < compacted;
+}
+
+bool LastingFaults::is_undialable(NodeId id) const {
+  return struck_.contains(id) && struck_.at(id).kind == Kind::undialable;
+}
+
 }  // namespace raft::sim::maintenance

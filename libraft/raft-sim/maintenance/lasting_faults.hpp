@@ -52,6 +52,9 @@ class LastingFaults {
   bool is_well(NodeId id) const;
   /// Whether the node cannot answer an append.
   bool is_silent(NodeId id) const;
+  /// Whether the running node needs a snapshot, but cannot dial the leader to fetch it. There must
+  /// be a leader.
+  bool is_stranded(NodeId id) const;
   bool has_room(NodeId id) const { return !world_.node(id).disk_weather->is_full; }
   /// Whether the node has room, or the leader must assume so because the node has not been able to
   /// report its shortage. There must be a leader.
@@ -64,6 +67,9 @@ class LastingFaults {
   /// leader cannot notice such a fault. This happens if the leader's node was added after the
   /// partition began, so that the partition does not cover its links.
   std::vector<NodeId> cut_off_unseen() const;
+  /// Whether these are several nodes, of which none can be dialled. Each may still dial the leader,
+  /// which then cannot notice that they are partitioned.
+  bool cannot_dial_each_other(const std::vector<NodeId>& ids) const;
 
  private:
   struct Struck {
@@ -74,6 +80,7 @@ class LastingFaults {
   };
 
   bool damage(NodeId id);
+  bool is_undialable(NodeId id) const;
   Duration time_to_notice() const;
   bool is_connected_with_leader(NodeId id) const;
 

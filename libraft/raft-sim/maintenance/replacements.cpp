@@ -78,14 +78,16 @@ class Replacer {
     for (const NodeId id : hosts)
       fleet_.start_group(fleet_.directory(id), *shard.lineage, founding);
     const auto have_begun = [&] {
-      return std::ranges::all_of(hosts, [&](NodeId id) {
+      for (const NodeId id : hosts) {
         Directory& own = fleet_.directory(id);
         // The bootstrap fails while any of the hosts runs an old data directory that still has the
         // group. A failed group does not retry by itself. So once the faults are over, restart each
         // host on which the group has failed.
         const replica::HostedGroup* const hosted = own.node.hosted(group);
         if (hosted != nullptr && hosted->failure() && fleet_.is_calm()) fleet_.restart(own);
-        const replica::Replica* const replica = own.working(group);
+      }
+      return std::ranges::all_of(hosts, [&](NodeId id) {
+        const replica::Replica* const replica = fleet_.directory(id).working(group);
         return replica != nullptr && replica->core().was_named();
       });
     };

@@ -44,6 +44,8 @@ void slows_leader(Stage& stage) {
   const NodeId through = stage.followers().front();
   stage.may_stay_quiet();
   const Duration end = world.now() + 80 * stage.timeout + seconds(10);
+  // Even a quiet group may write, for example for a comparison. Its leader then hands over unseen.
+  const bool is_watched = world.leader() == leader;
   bool is_named = false;
   const auto look = [&] {
     if (is_named || world.leader() != leader) return;
@@ -62,7 +64,7 @@ void slows_leader(Stage& stage) {
     world.run_until(is_answered, stage.patience());
   }
   stage.require(world.leader() != leader, "V26", "a slow leader does not hand over");
-  stage.require(is_named, "A7", "a slow leader is not reported as slow");
+  stage.require(is_named || !is_watched, "A7", "a slow leader is not reported as slow");
   stage.require(node.process->voice().has_warned("handing leadership over"), "V26",
                 "a leader hands over without a warning");
 }

@@ -566,8 +566,18 @@ std::uint64_t Liveness::news() const {
 }
 
 /// A durable machine writes a snapshot only for a peer, and one is enough to find that it has no
-/// room.
+/// room. A peer whose disk hangs reports no shortage, so its pause depends on the size of the copy.
 void Liveness::spares_stores() {
+  const auto hangs_behind = [&](NodeId id) {
+    if (!world_.is_up(id) || world_.node(id).disk_weather->stalled_until <= world_.now())
+      return false;
+    return std::ranges::any_of(world_.groups(), [&](GroupId group) {
+      const NodeId leader = world_.leader(group);
+      if (!leader) return false;
+      const auto& peers = world_.replica(leader, group)->core().leader_state()->peers;
+      return peers.contains(id) && peers.at(id).snapshot_failures > 0;
+    });
+  };
   const auto copies = [&] {
     std::uint64_t sum = 0;
     for (const GroupId group : world_.groups()) {
@@ -581,6 +591,7 @@ void Liveness::spares_stores() {
   if (has_failed() || !world_.profile().is_durable) return;
   const std::uint64_t before = copies();
   world_.run_for(2 * snapshot_pauses * timeout_);
+  if (std::ranges::any_of(rest_, hangs_behind)) return;
   const std::uint64_t after = copies();
   require(has_failed() || after <= before + rest_.size() * world_.groups().size(), "V9",
           std::to_string(after - before) + " copies of a store for members without room");
