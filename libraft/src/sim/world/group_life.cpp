@@ -384,6 +384,8 @@ void GroupLife::check_damage() {
     if (damage.has_struck) world_.effects().hit(Fault::damage);
     damage.known_flaw = 0;
   }
+  // No comparison has judged the copy yet, even if its flaw is that of the state which it replaces.
+  if (is_healed && !has_kept_log && damage.received != Index{}) damage.known_flaw = 0;
   // A state in dispute is set aside before the leader's snapshot takes its place.
   const bool is_replaced =
       world_.has_had_flaw(id_) && (!core.lacks_machine() || damage.received > core.applied_index());
