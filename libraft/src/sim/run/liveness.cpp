@@ -575,7 +575,7 @@ void Liveness::spares_stores() {
       const NodeId leader = world_.leader(group);
       if (!leader) return false;
       const auto& peers = world_.replica(leader, group)->core().leader_state()->peers;
-      return peers.contains(id) && peers.at(id).snapshot_failures > 0;
+      return peers.contains(id) && peers.at(id).snapshot_failures > 0 && !peers.at(id).is_full;
     });
   };
   const auto copies = [&] {
