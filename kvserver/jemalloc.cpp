@@ -1,5 +1,10 @@
-// The settings that jemalloc reads before its first allocation. MALLOC_CONF overrides them.
+// What the executable must define in order to run on jemalloc.
+#include <malloc.h>
+
+#include <cstdlib>
+
 extern "C" {
+// The settings that jemalloc reads before its first allocation. MALLOC_CONF overrides them.
 [[gnu::used, gnu::visibility("default")]] const char* malloc_conf =
     // A worker restores the data and the event loop changes it, so both must use the same pages.
     "narenas:1,"
@@ -7,4 +12,10 @@ extern "C" {
     "max_background_threads:1,"
     // Free pages count against a container's limit. By default they would stay for ten seconds.
     "dirty_decay_ms:1000";
+
+// The jemalloc of conda-forge lacks this function, and its free() crashes on a block of glibc's.
+[[gnu::used, gnu::visibility("default")]] void* aligned_alloc(std::size_t alignment,
+                                                              std::size_t size) noexcept {
+  return ::memalign(alignment, size);
+}
 }
