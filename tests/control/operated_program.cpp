@@ -95,6 +95,7 @@ struct PlacedCounter {
 
   /// Follows "Recovering one group" in groups.md.
   std::string rescue(raft::Node& node) {
+    if (group == nullptr) return "no such group";
     const raft::GroupId lost = group->id();
     const raft::GroupId fresh{lost.value + 100};
     node.async_stop_group(lost, std::chrono::seconds(1), boost::asio::use_future).get();
