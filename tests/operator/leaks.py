@@ -33,6 +33,10 @@ def test_a_member_starts_with_https_in_join_and_keeps_its_token(one):
         first, second = cluster.nodes
         wait_ready([first.start("--bootstrap")])
         wait_ready([second.start(f"--join=https://{first.http}")])
+        # A node can be ready before it stores the end of its join, which drops this address.
+        wait_for([second],
+                 lambda: first.raft.encode() not in (second.data / "identity").read_bytes(),
+                 "node 2 has finished joining", PATIENCE)
         warned = second.logged()
         second.stop()
         with socket.create_server((HOST, 0)) as member:
