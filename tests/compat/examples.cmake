@@ -147,3 +147,10 @@ frozen_example(9a52b7e_counters examples/9a52b7e/existing_server/main.cpp
   TODAY counters USES 9a52b7e_replication)
 frozen_example(9a52b7e_test_counters examples/9a52b7e/existing_server/test.cpp
   TODAY test_counters USES libraft::sim)
+
+frozen_example(9ecf749_ledger examples/9ecf749/ledger/main.cpp TODAY ledger
+  HEADERS examples/42ea69a/ledger examples/8d9fa19/ledger examples/c03c8b7/ledger
+  USES c03c8b7_json libraft::raft)
+frozen_example(9ecf749_map_node examples/9ecf749/map_node.cpp TODAY map_node USES libraft::raft)
+frozen_example(9ecf749_simulate_map examples/9ecf749/simulate_map.cpp
+  TODAY simulate_map USES libraft::sim libraft::raft)

@@ -97,6 +97,14 @@ def main(programs, release, folder):
         ):
             check(start("shards", "1", MEMBERS[0], cwd=shards), wanted, commands)
 
+    if release == "9ecf749":
+        check_ledger()
+        counters = tempfile.mkdtemp(dir=folder)
+        for run in (1, 2):
+            node = start("map_node", "1", MEMBERS[0], cwd=counters)
+            check(node, f"{5 * run}\n1\n1\n0\n", "add kept 5\nadd brief 1\ndel brief\nget brief\n")
+        expect(output(start("simulate_map", "1..2")), "the simulation printed nothing")
+        return
     if release == "9a52b7e":
         check_change_feed()
         check_rocksdb_node_and_shards()

@@ -1,5 +1,5 @@
 #!/usr/bin/env -S python3 -B
-"""kvctl_surface.py KVSERVER KVCTL: does a script for the kvctl of release 9a52b7e still work?
+"""kvctl_surface.py KVSERVER KVCTL: does a script for the kvctl of release 9ecf749 still work?
 
 Uses each command, option, variable and exit code, on two nodes with TLS and tokens. Further JSON
 fields, further lines after a message, and anything on the standard error never fail a check.
@@ -120,6 +120,23 @@ def prefixes(kvctl):
     kvctl.prints(b"%d  put  p/a\n" % index, f"{watch} --count=1 --keys")
 
 
+def copies(kvctl):
+    kvctl.run("put c/a 1 --ttl=1h")
+    kvctl.run("put", b"c/\xff", b"\xfe")
+    listed = [{"key": "c/a", "value": "1", "ttl": int},
+              {"key_base64": "Yy//", "value_base64": "/g=="}]
+    kvctl.json("list c/", *listed)
+    kvctl.json("list c/a --keys", {"key": "c/a", "size": int, "ttl": int})
+    lines = kvctl.run("list c/ --json")
+    (kvctl.folder / "listed").write_bytes(lines)
+    for line in ("import", "import -", "import listed"):
+        kvctl.prints(b"2\n", "delete c/ --prefix")
+        kvctl.prints(b"2\n", line, data=b"" if "listed" in line else lines)
+        kvctl.json("list c/", *listed)
+    kvctl.json("import", {"imported": 0, "expired": 1}, data=b'{"key":"c/b","value":"","ttl":0}')
+    kvctl.prints(b"", "import", data=b"no JSON\n", code=9)
+
+
 def options_and_exit_codes(kvctl, node):
     (kvctl.folder / "token").write_text(node.token + "\n")
     kvctl.prints(b"ann", f"get a --stale --urls=https://{node.http} --ca=ca.pem --token-file=token "
@@ -229,6 +246,7 @@ def main(server, program):
         single_keys(kvctl)
         values_from_files(kvctl)
         prefixes(kvctl)
+        copies(kvctl)
         options_and_exit_codes(kvctl, first)
         another_web_server(kvctl)
         backups(kvctl, first)

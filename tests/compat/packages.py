@@ -1,10 +1,11 @@
 #!/usr/bin/env -S python3 -B
-"""packages.py KVSERVER CLIENTS RELEASE CACHE_USER: runs programs that install the clients.
+"""packages.py KVSERVER CLIENTS RELEASE [CACHE_USER]: runs programs that install the clients.
 
 The programs of that release get the folder CLIENTS by pip, npm and CMake, and nothing is
 downloaded. CACHE_USER is cache_user.cpp, linked with kvserver::client_tls. The KV_ variables lead
 each program to a node with TLS and tokens. Its folder has the node's certificate as client.pem and
 client.key, and in the file shop-token a token that may write only the prefix shop/.
+Without CACHE_USER, the release has programs only in Python and JavaScript.
 """
 import os
 import shutil
@@ -30,11 +31,15 @@ CMAKE_INSTALL = ["cmake -G Ninja -S package -B built", "cmake --install built --
 def commands(programs, compiled):
     """For each language, the commands that install the folder `package` and run the program."""
     has_project = (programs / "CMakeLists.txt").exists()
-    return {
+    scripts = {
         "Python": [PIP_INSTALL, f"PYTHONPATH=site {PYTHON} cache_user.py"],
         "JavaScript": [*NPM_INSTALL,
                        "tsc --strict --module node16 --target es2022 --skipLibCheck cache_user.mts",
                        "node cache_user.mjs"],
+    }
+    if compiled is None:
+        return scripts
+    return scripts | {
         "C++": [*CMAKE_INSTALL * has_project, f"'{os.path.abspath(compiled)}'"],
         "shell": ["cp package/cache.sh .", "bash cache_user.sh"],
     }
@@ -62,7 +67,7 @@ def run_lines(node, folder, lines):
     return ended.stdout
 
 
-def main(top, binary, clients, release, compiled):
+def main(top, binary, clients, release, compiled=None):
     for tool in (PYTHON, "npm", "tsc"):
         if not shutil.which(tool):
             return skip(f"{tool} is missing; tests/run --long installs it")
@@ -80,4 +85,4 @@ def main(top, binary, clients, release, compiled):
 
 if __name__ == "__main__":
     with scratch() as temporary:
-        sys.exit(main(temporary, *sys.argv[1:]) if len(sys.argv) == 5 else __doc__)
+        sys.exit(main(temporary, *sys.argv[1:]) if len(sys.argv) in (4, 5) else __doc__)

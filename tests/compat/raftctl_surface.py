@@ -1,8 +1,8 @@
 #!/usr/bin/env -S python3 -B
-"""raftctl_surface.py RAFTCTL PROGRAM FOLDER: does a script for the raftctl of 9a52b7e still work?
+"""raftctl_surface.py RAFTCTL PROGRAM FOLDER: does a script for the raftctl of 9ecf749 still work?
 
 PROGRAM is today's operated_program, and FOLDER has both programs of the last release. The script
-uses every command, flag and exit code of 9a52b7e, with each release's tool on the other's nodes.
+uses every command, flag and exit code of 9ecf749, with each release's tool on the other's nodes.
 """
 import os
 import re
@@ -16,7 +16,11 @@ from rig.ports import HOST, take_ports
 from rig.process import Console, environment, scratch
 from rig.tls import tls_flags
 
-LATER_REQUESTS = ("status 1 --wait=1h", "backup 1 later --stale")
+WAIT = f"--wait={PATIENCE}s"
+METRICS = ("raft_leader_id 1", "raft_executor_stalled 0", "raft_snapshot_failing 0",
+           "raft_version_held_back 0", 'raft_cluster_version{part="machine"} 1',
+           'raft_member_accepted_version{peer="1",part="machine"} 1',
+           "raft_certificate_end_seconds ")
 
 
 class Script:
@@ -52,20 +56,26 @@ class Script:
     def operate_one_node(self):
         expect(self.start(1).ask("count") == "1", "the node does not count")
         self.awaits(0, "status 1")
-        for line in ("status 1", "metrics 1", "snapshot 1", "backup 1 saved"):
+        for line in ("status 1", f"status 1 {WAIT}", "metrics 1", "snapshot 1", "backup 1 saved",
+                     "backup 1 saved --stale"):
             self.exits(0, line)
             self.exits(0, f"{line} --group=0")
         for line in ("--help", "--version", "reload-tls 1", "inspect saved"):
             self.exits(0, line)
-        expect("\nraft_leader_id 1\n" in self.exits(0, "metrics 1"), "a metric is missing")
+        page = self.exits(0, "metrics 1")
+        for sample in METRICS:
+            expect(f"\n{sample}" in page, f"{sample} is missing")
         self.exits(1, "remove 1 9")
         self.exits(1, "recover 1 --id=1 --yes")
         self.exits(2, "remove 1 x")
         self.exits(4, "status 2")
+        self.exits(4, "status 2 --wait=0s")
+        self.exits(1, "status 1 --wait=0s --group=9")
+        self.exits(1, "log 1")
 
     def operate_three_nodes(self):
         cluster = re.search("cluster ([0-9a-f]{32})", self.exits(0, "status 1"))[1]
-        (self.folder / "2").mkdir()
+        (self.folder / "2/store").mkdir(parents=True)
         self.exits(0, f"join 2 --id=2 --cluster={cluster} --through={self.addresses[1]} --group=0")
         self.start(2)
         self.awaits(0, "status 2", r"\n  2 .* voter")
@@ -81,6 +91,10 @@ class Script:
         self.exits(0, "trust 1 1 --group=0")
         for node in self.nodes.values():
             wait_for([], lambda: node.ask("get") == "101", f"{node} is healed", PATIENCE)
+        # A script may use --wait only to await the start of one node.
+        self.nodes[3].stop(kill=True)
+        self.awaits(0, "status 1", r"\n  3 .* AWAY")
+        self.exits(0, f"status 1 {WAIT}")
         self.exits(0, "remove 1 3 --group=0")
 
     def operate_stopped_nodes(self):
@@ -88,10 +102,12 @@ class Script:
             node.stop(kill=True)
         self.exits(0, "inspect 1")
         self.exits(0, "inspect 1 --durable")
+        self.exits(0, "log 1")
+        self.exits(0, "log 1 --from=1 --count=2 --group=0")
         self.exits(2, "recover 1 --id=1 --durable")
         self.exits(0, "recover 1 --id=1 --yes")
         expect(self.start(1).ask("count") == "102", "the recovered node has another state")
-        (self.folder / "new").mkdir()
+        (self.folder / "new/store").mkdir(parents=True)
         self.exits(0, "restore new saved")
         expect(self.start(2, "new").ask("count") == "2", "the restored node has another state")
 
@@ -105,20 +121,12 @@ class Script:
                 self.nodes[1].stop(kill=True)
             expect(tool.wait(PATIENCE) == 3, f"an unknown outcome exits with {tool.returncode}")
 
-    def ask_for_later_things(self):
-        for line in LATER_REQUESTS:
-            done = self.run(line)
-            expect(done.returncode in (1, 2) and "release" in done.stderr, f"{done}")
-        expect(not list(self.folder.glob("later*")), "a refused backup has left a file")
-
 
 def main(raftctl, program, earlier):
     for tool, node in ((f"{earlier}/raftctl", program), (raftctl, f"{earlier}/operated_program")):
         with scratch() as folder:
             script = Script(folder, tool, node)
             script.operate_one_node()
-            if node != program:
-                script.ask_for_later_things()
             script.operate_three_nodes()
             script.operate_stopped_nodes()
             script.lose_the_outcome()

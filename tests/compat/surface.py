@@ -31,7 +31,7 @@ OLD = ("aa8bf2e",)
 V1, V2, V3, V4 = map(since, ("c412ef1", "b8cf9d4", "9ee54bd", "8814f5e"))
 ALL = OLD + V1
 SINCE_0_5, SINCE_0_6, SINCE_0_7 = map(since, ("c03c8b7", "8d9fa19", "c28e5aa"))
-SINCE_0_9 = since("42ea69a")
+SINCE_0_9, SINCE_0_11 = map(since, ("42ea69a", "9ecf749"))
 
 # Checks of aa8bf2e that c412ef1 contradicts by a documented meaning or a guard. The later release
 # counts.
@@ -156,6 +156,10 @@ METRICS = {
     },
     SINCE_0_5: {"gauge": "raft_peer_answered{peer} kv_files_unusable"},
     SINCE_0_7: {"gauge": "raft_peer_snapshot_failed{peer} kv_disk_free_bytes"},
+    SINCE_0_11: {
+        "gauge": """raft_snapshot_failing raft_cluster_version{part} raft_version_held_back
+            raft_member_accepted_version{peer,part}""",
+    },
 }
 
 # route: fields of its JSON on the leader; a.b is b in a, or in each of a.
@@ -206,6 +210,10 @@ FIELDS = {
         "GET /v1/cluster": "members.answered",
         "GET /openapi.json": """components.schemas.Status.properties.files_unusable
             components.schemas.Status.properties.certificate""",
+    },
+    SINCE_0_11: {
+        "GET /v1/status": "snapshot_failing",
+        "GET /openapi.json": "components.schemas.Status.properties.snapshot_failing",
     },
 }
 
@@ -903,6 +911,9 @@ class Surface:
             if self.release in SINCE_0_5:
                 first = client.status()["certificate"]
                 expect(first["name"] and first["expires_at"] > time.time(), f"it expires: {first}")
+            if self.release in SINCE_0_11:
+                page = client.ask("GET", "/metrics").body.decode()
+                self.metric(page, "gauge", "raft_certificate_end_seconds")
         finally:
             node.stop(kill=True)
 
