@@ -155,6 +155,8 @@ class Core {
   /// A lost machine is being restored to `upto`, which is committed and on this disk, and not below
   /// handed_out(). applied() follows.
   void replace_machine(Index upto);
+  /// For an erased replica that waits for a bootstrap. Makes the old group's late appends stale.
+  void leave_term_of_erasure();
   /// Everything up to `base` has been erased from the log on disk; never above applied.
   void compacted(const SnapshotMeta& base);
   /// For entries to be applied at least one comes: they are committed, and on this disk.

@@ -71,6 +71,7 @@ Replica::Replica(const Self& self, const GroupOptions& options, RecoveredLog rec
                    repair_.snapshot_ended(wanted, result);
                  }),
       repair_(context_, sleep_, requests_, snapshots_, standing_of(first.marks)) {
+  if (!options.founding.initial_members.empty()) core_.leave_term_of_erasure();
   context_.applied = applied.last.index;
   context_.applied_membership = applied.membership;
   if (context_.is_healing()) {
