@@ -311,8 +311,8 @@ class Node {
   /// GroupOptions::founding names another first state.
   /// Errors: corrupt, invalid_argument (options; the group runs already; nothing is on disk and
   /// GroupOptions::founding names no way to begin), conflict (the node belongs to another cluster
-  /// than founding.cluster), data_missing, newer_format, storage_full, storage_failed, stopped,
-  /// busy, and those of the machine.
+  /// than founding.cluster; the group was deleted), data_missing, newer_format, storage_full,
+  /// storage_failed, stopped, busy, and those of the machine.
   Result<Group*> start_group(GroupOptions options, StateMachine& machine);
   /// The same for a machine that the node owns.
   Result<Group*> start_group(GroupOptions options, std::unique_ptr<StateMachine> machine);
@@ -325,14 +325,23 @@ class Node {
   template <class Token>
   auto async_stop_group(GroupId id, Duration grace, Token&& token);
 
-  /// Deletes the log and the snapshots of a group that does not run; the store of a durable machine
-  /// is the caller's to delete afterwards. The group can then begin anew on this node, unless
-  /// that would found it alone. A small record of its votes stays, so that this is safe even for a
-  /// member. After a crash the log is whole or erased; stored_groups() tells which. Blocks, so do
-  /// not call it on the executor. A group without data is no error. Errors: invalid_argument (the
-  /// group runs), busy (it is being erased), corrupt (its vote cannot be read), newer_format,
-  /// storage_full, storage_failed, stopped.
+  /// Drops this node's replica of a group that lives on, for a move or a repair. To end the group
+  /// itself, call delete_group(). A group's id is used once in a cluster: if you bootstrap an
+  /// erased id again, another node's replica of the old group may take the place of the new one.
+  ///
+  /// Erases the log and the snapshots of a group that does not run; the store of a durable machine
+  /// is the caller's to move away afterwards. The node can then join the group again. A small
+  /// record of its votes stays, so that this is safe even for a member. After a crash the log is
+  /// whole or erased; stored_groups() tells which. Blocks, so do not call it on the executor. A
+  /// group without data is no error. Errors: invalid_argument (the group runs), busy (it is being
+  /// erased), corrupt (its vote cannot be read), newer_format, storage_full, storage_failed,
+  /// stopped.
   Result<void> erase_group(GroupId id);
+  /// Ends a group for good on this node. Erases it as erase_group() does, and from then on
+  /// start_group() and recover_group() refuse its id with `conflict`, also after a restart and if
+  /// this node never had the group. This cannot be undone. Call it on every node, each at its own
+  /// pace; it is safe to repeat. Errors: as erase_group(), but the vote need not be readable.
+  Result<void> delete_group(GroupId id);
 
   /// For a group that has lost its majority for good: founds the group `fresh`, of this node alone,
   /// on all that this node's replica of `lost` has, the end of its log included, which may never
@@ -340,10 +349,10 @@ class Node {
   /// one with the highest last_index; Status::term says nothing about the log. Indexes and terms go
   /// on far above any that `lost` can have given out, and its other replicas can never enter the
   /// new group. `lost` must be stopped, and `machine` be a new one on its store, if it has one.
-  /// Afterwards `lost` cannot start here any more: erase it, start `fresh` on the same store or an
+  /// Afterwards `lost` cannot start here any more: delete it, start `fresh` on the same store or an
   /// empty one, and add members. Blocks. After a crash or an error, call it again.
-  /// Errors: as erase_group(); conflict (`fresh` has or had data here), data_missing, and those of
-  /// the machine.
+  /// Errors: as erase_group(); conflict (`fresh` has or had data here, or was deleted),
+  /// data_missing, and those of the machine.
   Result<void> recover_group(GroupId lost, GroupId fresh, StateMachine& machine);
 
   /// The groups that were started and have not stopped, failed ones too; ascending.
@@ -351,7 +360,8 @@ class Node {
   /// One of groups(), else null.
   Group* group(GroupId id) const;
   /// The groups that have data in the directory or are joining, whether they run or not;
-  /// ascending. start_group() needs no Founding for them. Blocks. Errors: those of the disk.
+  /// ascending. A deleted group is never among them. start_group() needs no Founding for them.
+  /// Blocks. Errors: those of the disk.
   Result<std::vector<GroupId>> stored_groups() const;
 
   /// Hands leadership over, completes pending requests for at most `grace`, writes the queue and

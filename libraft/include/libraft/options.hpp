@@ -236,9 +236,9 @@ struct NodeOptions {
   std::shared_ptr<rocksdb::WriteBufferManager> write_buffer_manager{};
   LogSink log{};  ///< Empty: warnings and errors go to stderr.
   LogLevel log_level = LogLevel::info;
-  /// Called at most once per group, on the node's executor, when the group has failed: storage or
-  /// the state machine failed, its identity was refused, it was removed, or joining timed out. The
-  /// node stays up to answer pending requests.
+  /// Called at most once for each start of a group, on the node's executor, when the group has
+  /// failed: storage or the state machine failed, its identity was refused, it was removed, or
+  /// joining timed out. The node stays up to answer pending requests.
   std::function<void(GroupId, const Error&)> on_failure{};
   /// Called on the node's executor whenever a group of this node learns of another leader, which
   /// may be this node, or of none (0). The news may be out of date: of two leaders the one with the

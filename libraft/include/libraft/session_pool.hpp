@@ -11,7 +11,7 @@
 namespace raft {
 
 /// Each session has one request under way at a time, and then serves the next. One thread at a
-/// time.
+/// time. A session belongs to one group, so keep one pool for each group.
 class SessionPool {
  public:
   using Clock = std::chrono::steady_clock;

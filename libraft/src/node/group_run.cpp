@@ -44,7 +44,7 @@ Result<void> GroupRun::open() {
   const Founding& how = hosted_.options().founding;
   const bool founds_alone = how.bootstrap || how.initial_members.size() == 1;
   if (founds_alone && !node_.directory().identity()->joining.contains(id) &&
-      storage::is_erased(engine_, id)) {
+      storage::is_erased(engine_, id) && !storage::is_deleted(engine_, id)) {
     return Error{Errc::conflict, "group " + to_string(id) +
                                      " was erased on this node and may live on elsewhere: join it, "
                                      "or create a group with another id"};

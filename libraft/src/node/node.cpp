@@ -98,6 +98,7 @@ Result<Group*> Node::start_group(GroupOptions options, std::unique_ptr<StateMach
 }
 
 Result<void> Node::erase_group(GroupId id) { return impl_->erase_group(id); }
+Result<void> Node::delete_group(GroupId id) { return impl_->delete_group(id); }
 Result<void> Node::recover_group(GroupId lost, GroupId fresh, StateMachine& machine) {
   return impl_->recover_group(lost, fresh, machine);
 }

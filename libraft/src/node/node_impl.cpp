@@ -58,6 +58,7 @@ Node::Impl::Impl(const Executor& executor, NodeOptions options, util::Log log,
       host_(*this, *directory_, log_),
       transport_(strand_.executor(), options_.id, net::TcpOptions{}, host_, log.named("net")),
       timer_(strand_.executor()) {
+  find_stored_groups();
   publish();
 }
 

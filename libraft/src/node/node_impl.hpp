@@ -53,10 +53,13 @@ class Node::Impl final : private replica::HostDriver {
   const NodeOptions& options() const { return options_; }
   const util::Log& log() const { return log_; }
   Result<void> erase_group(GroupId id);
+  Result<void> delete_group(GroupId id);
   Result<void> recover_group(GroupId lost, GroupId fresh, StateMachine& machine);
   Result<std::vector<GroupId>> stored_groups();
   bool has_calls_in_transit();
   std::vector<GroupId> running_groups() const;
+  /// The stored groups that do not run. Reads no disk.
+  std::vector<GroupId> stopped_groups() const;
   Group* running_group(GroupId id) const;
   Result<void> reload_tls();
   bool recognizes(unsigned char first_byte) const;
@@ -81,6 +84,7 @@ class Node::Impl final : private replica::HostDriver {
   enum class Use : std::uint8_t { idle, starting, running, erasing };
   struct Slot {
     Use use = Use::idle;
+    bool is_stored = false;  ///< As of the last time that the group was idle.
     std::uint64_t runs = 0;
     std::unique_ptr<Group::Impl> group;  ///< Null before the first run.
   };
@@ -104,7 +108,9 @@ class Node::Impl final : private replica::HostDriver {
   void failed(GroupId group, const Error& why) override;
 
   Result<std::uint64_t> reserve(GroupId id, Use use);
-  void release(GroupId id);
+  void release(GroupId id, bool is_stored);
+  bool is_stored(GroupId id);
+  void find_stored_groups();
   void remove_once_member(Group& group, std::string path);
   std::vector<Arrival> take_arrivals();
   std::vector<Group::Impl*> all_groups();

@@ -18,6 +18,12 @@ struct Erasure {
   EntryId last;     ///< Of the erased log.
   EntryId awaited;  ///< The last entry that a leader was seen to have since.
 
+  /// The `last` of a deleted group. No log reaches it, so a release that knows no deletion takes
+  /// it for the tombstone of a replica that never votes or campaigns.
+  static constexpr EntryId final_entry{Term{(std::uint64_t{1} << 62) - 1}, Index{1}};
+
+  /// Whether the group was deleted, so that its id is refused for good.
+  bool is_final() const { return last == final_entry; }
   explicit operator bool() const { return term != Term{}; }
   bool operator==(const Erasure&) const = default;
 };

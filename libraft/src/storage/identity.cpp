@@ -15,6 +15,7 @@
 
 #include <libraft/bytes.hpp>
 #include "storage/boot_mark.hpp"
+#include "storage/log_store.hpp"
 #include "util/crc32c.hpp"
 #include "util/rejoin_advice.hpp"
 
@@ -164,6 +165,8 @@ Result<void> IdentityFile::begin_life(const KvEngine& log) {
     own.cluster = *begun;
     own.joining.clear();
   }
+  // A crash during a deletion may have left the mark of a join.
+  std::erase_if(own.joining, [&log](const auto& mark) { return is_deleted(log, mark.first); });
   return change(own);
 }
 

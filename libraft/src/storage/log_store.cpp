@@ -136,6 +136,18 @@ Result<HardState> read_hard_state(const KvEngine& engine, GroupId group) {
   return *value ? decode_hard_state(key, **value) : HardState{};
 }
 
+Result<bool> has_keys(const KvEngine& engine, const KeyRange& range) {
+  bool found = false;
+  const Result<void> scanned = engine.scan(range, [&](BytesView, BytesView) {
+    found = true;
+    return false;
+  });
+  if (!scanned) return scanned.error();
+  return found;
+}
+
+bool is_damage(Errc code) { return code == Errc::corrupt || code == Errc::data_missing; }
+
 }  // namespace
 
 LogStore::LogStore(const KvEngine& engine, GroupId group) : engine_(engine), group_(group) {}
@@ -160,13 +172,18 @@ Result<std::vector<GroupId>> find_groups(const KvEngine& engine) {
 bool is_erased(const KvEngine& engine, GroupId group) {
   const Result<HardState> hard_state = read_hard_state(engine, group);
   if (!hard_state || !hard_state->erased) return false;
-  bool has_log = false;
-  const Result<void> scanned =
-      engine.scan({base_key(group), key_behind_all(group)}, [&](BytesView, BytesView) {
-        has_log = true;
-        return false;
-      });
-  return scanned && !has_log;
+  const Result<bool> has_more = has_keys(engine, {base_key(group), key_behind_all(group)});
+  return has_more && !*has_more;
+}
+
+bool is_deleted(const KvEngine& engine, GroupId group) {
+  const Result<HardState> hard_state = read_hard_state(engine, group);
+  return hard_state && hard_state->erased.is_final();
+}
+
+Result<bool> has_log(const KvEngine& engine, GroupId group) {
+  if (is_erased(engine, group)) return false;
+  return has_keys(engine, {hard_state_key(group), key_behind_all(group)});
 }
 
 Result<RecoveredLog> LogStore::recover(const util::ProgressLog& progress) {
@@ -302,21 +319,33 @@ Result<void> LogStore::stage_erasure(KvBatch& batch) const {
     wrong = error;
     return false;
   });
-  const bool is_damaged =
-      wrong && (wrong->code == Errc::corrupt || wrong->code == Errc::data_missing);
+  const bool is_damaged = wrong && is_damage(wrong->code);
   // Without a term, a damaged log has lost its hard state, and with it its vote.
   if (wrong && (!is_damaged || kept->term == Term{})) return *std::move(wrong);
   if (kept->term == Term{}) return {};
   // Where a damaged log ends is not known, but none of its entries is of a later term.
   const EntryId last = wrong ? EntryId{kept->term, Index{term_limit - 1}}
                              : EntryId{*log.term_at(log.last), log.last};
-  kept->commit = Index{};
-  kept->erased.term = kept->term;
-  kept->erased.last = std::max(kept->erased.last, last);
-  const Bytes key = hard_state_key(group_);
-  batch.put(key, encode_record(key, *kept));
-  batch.erase_range(base_key(group_), key_behind_all(group_));
+  stage_tombstone(*kept, last, batch);
   return {};
+}
+
+Result<void> LogStore::stage_deletion(KvBatch& batch) const {
+  const Result<HardState> stored = read_hard_state(engine_, group_);
+  if (!stored && !is_damage(stored.code())) return stored.error();
+  HardState kept = stored ? *stored : HardState{};
+  kept.term = std::max(kept.term, Term{1});  // Term 0 would mean that there is no tombstone.
+  stage_tombstone(kept, Erasure::final_entry, batch);
+  return {};
+}
+
+void LogStore::stage_tombstone(HardState kept, EntryId last, KvBatch& batch) const {
+  kept.commit = Index{};
+  kept.erased.term = kept.term;
+  kept.erased.last = std::max(kept.erased.last, last);
+  const Bytes key = hard_state_key(group_);
+  batch.put(key, encode_record(key, kept));
+  batch.erase_range(base_key(group_), key_behind_all(group_));
 }
 
 void LogStore::erase_records(Records::iterator first, Records::iterator last, KvBatch& batch) {

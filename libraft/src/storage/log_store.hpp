@@ -20,6 +20,10 @@ namespace raft::storage {
 Result<std::vector<GroupId>> find_groups(const KvEngine& engine);
 /// Whether the group's tombstone is all that the log has of it. False also if that cannot be read.
 bool is_erased(const KvEngine& engine, GroupId group);
+/// Whether the group's tombstone is final. False also if that cannot be read.
+bool is_deleted(const KvEngine& engine, GroupId group);
+/// Whether find_groups() lists the group. Reads no other group. Errors: those of the engine.
+Result<bool> has_log(const KvEngine& engine, GroupId group);
 
 /// Turns batches of the core into batches of the engine. It writes nothing itself, so that
 /// one sync serves all groups. recover() first, then stage() and stage_compaction() from one thread
@@ -50,6 +54,9 @@ class LogStore {
   /// may be damaged. Adds nothing if the group has never stored anything. Errors: corrupt (the hard
   /// state is), newer_format, those of the engine.
   Result<void> stage_erasure(KvBatch& batch) const;
+  /// The same with a final tombstone, which a group without data gets too. A deleted group never
+  /// votes, so its hard state may be damaged. Errors: newer_format, those of the engine.
+  Result<void> stage_deletion(KvBatch& batch) const;
 
   /// Entries from `first` to at most `last`, about `bytes_max` bytes but at least one. Fewer or
   /// none if some were erased or are not written yet; never with a gap. Errors: corrupt names the
@@ -62,6 +69,7 @@ class LogStore {
   RecoveredLog examine(const Finding& finding, Records& records,
                        const util::ProgressLog& progress) const;
   Result<void> scan_records(Index first, Index last, const KvEngine::Visit& visit) const;
+  void stage_tombstone(HardState kept, EntryId last, KvBatch& batch) const;
   void stage_base(const SnapshotMeta& base, KvBatch& batch);
   void stage_entries(std::span<const EntryPtr> entries, KvBatch& batch);
   void erase_records(Records::iterator first, Records::iterator last, KvBatch& batch);

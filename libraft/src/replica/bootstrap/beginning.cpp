@@ -4,6 +4,7 @@
 #include <utility>
 
 #include <libraft/detail/phrases.hpp>
+#include "replica/host/erasure.hpp"
 #include "replica/members/admission.hpp"
 
 namespace raft::replica {
@@ -21,6 +22,11 @@ void warn_of_unused_backup(const GroupOptions& options, const util::Log& log, co
   RAFT_LOG(log, warning, "the backup " + options.founding.backup + " is not restored: " + reason);
 }
 
+constexpr const char* warning_of_reused_id =
+    "this node has erased the group, and now starts it with a list of members; if it is meant to "
+    "be "
+    "a new group, give it a new id, or the old group's data may return in it";
+
 }  // namespace
 
 Beginning::Beginning(const GroupOptions& options, Home home, const Ports& ports)
@@ -32,6 +38,7 @@ Beginning::Beginning(const GroupOptions& options, Home home, const Ports& ports)
 Result<std::optional<RecoveredLog>> Beginning::open(const util::ProgressLog& progress) {
   Result<RecoveredLog> recovered = ports_.store.recover(progress);
   if (!recovered) return recovered.error();
+  if (recovered->hard_state.erased.is_final()) return was_deleted(options_.group);
   if (is_empty(*recovered)) return begin(*std::move(recovered));
   const Founding& founding = options_.founding;
   const ClusterId own = ports_.identity.identity()->cluster;
@@ -65,6 +72,7 @@ Result<std::optional<RecoveredLog>> Beginning::begin(RecoveredLog nothing) {
   if (founds && start_.is_joining_known_cluster()) {
     RAFT_LOG(ports_.log, info, "this node is joining a cluster, so it creates none");
   } else if (founds) {
+    if (nothing.hard_state.erased) RAFT_LOG(ports_.log, warning, warning_of_reused_id);
     Result<std::optional<RecoveredLog>> log = bootstrap_.begin(nothing);
     if (log && *log) state_.emplace<Started>();
     if (!log || *log || bootstrap_.is_founder()) return log;

@@ -54,9 +54,7 @@ std::optional<Error> damage_left(GroupId group, const storage::KvEngine& engine)
 // 1. The first attempt does not read the deleted records, so the file stays.
 // 2. damage_left() scans their key range too, and hits the corruption.
 // 3. The second attempt can now drop the file.
-Result<void> erase_log(GroupId group, storage::KvEngine& engine) {
-  storage::KvBatch batch;
-  if (auto staged = storage::LogStore(engine, group).stage_erasure(batch); !staged) return staged;
+Result<void> erase_log(GroupId group, const storage::KvBatch& batch, storage::KvEngine& engine) {
   if (batch.empty()) return {};
   std::optional<Error> left;
   for (int attempt = 0; attempt < 2; ++attempt) {
@@ -74,16 +72,36 @@ Result<void> erase_log(GroupId group, storage::KvEngine& engine) {
                    "file that all groups share, and the node must be replaced"};
 }
 
-}  // namespace
-
 // The log is erased before the snapshots. Otherwise a crash could leave a compacted log without its
 // snapshot, and the group could not start again.
-Result<void> erase_group(GroupId group, storage::KvEngine& engine, storage::FileSystem& snapshots,
-                         IdentityKeeper& keeper) {
-  Result<void> done = erase_log(group, engine);
+Result<void> erase_all(GroupId group, const storage::KvBatch& tombstone, storage::KvEngine& engine,
+                       storage::FileSystem& snapshots, IdentityKeeper& keeper) {
+  Result<void> done = erase_log(group, tombstone, engine);
   if (done) done = remove_snapshots_if(snapshots, [group](GroupId of) { return of == group; });
   if (!done || !keeper.identity()->joining.contains(group)) return done;
   return keeper.change_identity([group](storage::Identity& own) { own.joining.erase(group); });
+}
+
+}  // namespace
+
+Result<void> erase_group(GroupId group, storage::KvEngine& engine, storage::FileSystem& snapshots,
+                         IdentityKeeper& keeper) {
+  storage::KvBatch batch;
+  const Result<void> staged = storage::LogStore(engine, group).stage_erasure(batch);
+  return staged ? erase_all(group, batch, engine, snapshots, keeper) : staged;
+}
+
+Result<void> delete_group(GroupId group, storage::KvEngine& engine, storage::FileSystem& snapshots,
+                          IdentityKeeper& keeper) {
+  storage::KvBatch batch;
+  const Result<void> staged = storage::LogStore(engine, group).stage_deletion(batch);
+  return staged ? erase_all(group, batch, engine, snapshots, keeper) : staged;
+}
+
+Error was_deleted(GroupId group) {
+  return {Errc::conflict, "group " + to_string(group) +
+                              " was deleted on this node: give a new group a new id, one that the "
+                              "cluster has never used"};
 }
 
 // Removes the leftover snapshot files of erased groups. Skips a group that this node is joining
@@ -101,7 +119,14 @@ Result<std::vector<GroupId>> stored_groups(const storage::KvEngine& engine,
   if (!logged) return logged.error();
   std::set<GroupId> all(logged->begin(), logged->end());
   for (const auto& [group, seeds] : identity.joining) all.insert(group);
+  std::erase_if(all, [&engine](GroupId group) { return storage::is_deleted(engine, group); });
   return std::vector(all.begin(), all.end());
+}
+
+Result<bool> is_stored(GroupId group, const storage::KvEngine& engine,
+                       const storage::Identity& identity) {
+  if (storage::is_deleted(engine, group)) return false;
+  return identity.joining.contains(group) ? true : storage::has_log(engine, group);
 }
 
 }  // namespace raft::replica

@@ -1,4 +1,4 @@
-// Erases the data of a stopped group, and lists the groups that have data on disk.
+// Erases or deletes a stopped group, and lists the groups that have data on disk.
 #pragma once
 
 #include <vector>
@@ -18,12 +18,24 @@ namespace raft::replica {
 Result<void> erase_group(GroupId group, storage::KvEngine& engine, storage::FileSystem& snapshots,
                          IdentityKeeper& keeper);
 
+/// The same with a final tombstone, also if the group has no data. Errors: those of
+/// LogStore::stage_deletion() and of the disk.
+Result<void> delete_group(GroupId group, storage::KvEngine& engine, storage::FileSystem& snapshots,
+                          IdentityKeeper& keeper);
+
+/// The error for each attempt to start or create a deleted group.
+Error was_deleted(GroupId group);
+
 /// Removes the snapshot files that an interrupted erasure has left. Called when a node starts.
 Result<void> finish_erasures(const storage::KvEngine& engine, storage::FileSystem& snapshots,
                              const storage::Identity& identity);
 
-/// The groups that have a log or are being joined, ascending. Errors: those of the engine.
+/// The groups that have a log or are being joined, ascending, without the deleted ones. Errors:
+/// those of the engine.
 Result<std::vector<GroupId>> stored_groups(const storage::KvEngine& engine,
                                            const storage::Identity& identity);
+/// Whether stored_groups() lists the group. Reads no other group. Errors: those of the engine.
+Result<bool> is_stored(GroupId group, const storage::KvEngine& engine,
+                       const storage::Identity& identity);
 
 }  // namespace raft::replica
