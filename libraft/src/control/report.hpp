@@ -17,6 +17,7 @@ struct NodeView {
   /// The node's executor has not answered, so the other fields show an earlier time.
   bool is_stalled = false;
   std::int64_t unix_seconds = 0;
+  std::vector<GroupId> stopped_groups{};  ///< They have data on this node, but do not run.
 };
 
 struct Report {

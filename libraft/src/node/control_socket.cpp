@@ -35,6 +35,7 @@ struct ControlledNode {
   Node& node;
   std::vector<GroupId> backup_groups;
   bool has_tls;
+  std::function<std::vector<GroupId>()> stopped_groups;
 };
 
 std::vector<Status> statuses_of(const Node& node, std::optional<GroupId> only) {
@@ -131,9 +132,12 @@ class ControlCommand {
     for (Duration waited{0}; !has_answered && waited < executor_patience; waited += look_interval) {
       has_answered = is_ready(future);
     }
-    return {node_.identity(), node_.transport_status(),
-            has_answered ? future.get() : statuses_of(node_, only), !has_answered,
-            std::time(nullptr)};
+    return {node_.identity(),
+            node_.transport_status(),
+            has_answered ? future.get() : statuses_of(node_, only),
+            !has_answered,
+            std::time(nullptr),
+            only ? std::vector<GroupId>{} : controlled_.stopped_groups()};
   }
 
   /// Fails early if there is no leader, and otherwise brings this node's membership up to date.
@@ -197,6 +201,8 @@ class ControlCommand {
     detail::MetricsPage page;
     page.gauge("raft_executor_stalled", "1 while the thread that runs Raft does not answer.",
                view.is_stalled ? 1 : 0);
+    page.gauge("raft_groups_not_running", "Groups that have data on this node, but do not run.",
+               controlled_.stopped_groups().size());
     say(page.take());
     return say(metrics_text(view.groups, view.transport));
   }
@@ -301,10 +307,11 @@ struct OpenControlSocket final : ControlSocket {
 
 std::unique_ptr<ControlSocket> Node::open_control_socket(std::vector<GroupId> backup_groups) {
   const NodeOptions& options = impl_->options();
+  const node::ControlledNode controlled{*this, std::move(backup_groups), options.tls.has_value(),
+                                        [impl = impl_.get()] { return impl->stopped_groups(); }};
   auto listener = control::Listener::open(
       options.data_dir,
-      [controlled = node::ControlledNode{*this, std::move(backup_groups), options.tls.has_value()}](
-          const control::Request& request, const control::Channel& channel) {
+      [controlled](const control::Request& request, const control::Channel& channel) {
         return node::ControlCommand(controlled, request, channel).run();
       },
       impl_->log());
