@@ -124,7 +124,7 @@ Outcome read_answer(Answer& answer, std::optional<Duration> patience, std::strin
 /// Waiting does not help against other errors of Answer::ask(), such as a denied permission.
 bool may_be_starting(Errc error) { return error == Errc::stopped || error == Errc::timed_out; }
 
-/// Asks until the node has caught up, and prints its last answer.
+/// Asks until the node's answer is a success, and prints its last answer.
 Outcome wait_for_node(const control::Request& request, Duration patience) {
   using namespace std::chrono_literals;
   const auto begun = std::chrono::steady_clock::now();
@@ -135,6 +135,7 @@ Outcome wait_for_node(const control::Request& request, Duration patience) {
         std::chrono::ceil<std::chrono::seconds>(std::clamp<Duration>(left(), 1s, 24h));
     std::vector<std::string> words{"status", request.directory,
                                    "--wait=" + format_duration(attempt)};
+    if (request.needs_health) words.emplace_back("--healthy");
     if (request.group) words.push_back("--group=" + to_string(*request.group));
     Result<Answer> answer = Answer::ask(request.directory, words);
     std::string text;

@@ -121,12 +121,19 @@ class Script:
                 self.nodes[1].stop(kill=True)
             expect(tool.wait(PATIENCE) == 3, f"an unknown outcome exits with {tool.returncode}")
 
+    def ask_for_later_things(self):
+        done = self.run("status 1 --wait=1h --healthy")
+        expect(done.returncode == 1 and "too old" in done.stderr and "--healthy" in done.stderr,
+               f"{done}")
+
 
 def main(raftctl, program, earlier):
     for tool, node in ((f"{earlier}/raftctl", program), (raftctl, f"{earlier}/operated_program")):
         with scratch() as folder:
             script = Script(folder, tool, node)
             script.operate_one_node()
+            if node != program:
+                script.ask_for_later_things()
             script.operate_three_nodes()
             script.operate_stopped_nodes()
             script.lose_the_outcome()

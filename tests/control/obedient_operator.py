@@ -16,7 +16,7 @@ from rig.process import scratch
 # `replaced` and `left` are back with their old data, after a replacement or after a recovery.
 STATES = ("sound", "stopped", "empty", "replaced", "left")
 IN_CI = ("sound-empty-empty", "sound-stopped-empty", "sound-sound-replaced", "sound-left-left",
-         "sound-empty-left", "stopped-empty-empty", "empty-empty-replaced", "groups")
+         "sound-empty-left", "stopped-empty-empty", "empty-empty-replaced", "groups", "rollout")
 SECONDS_BETWEEN_ROUNDS = 1.5  # In this time the nodes meet. No verdict depends on it.
 
 
@@ -44,6 +44,11 @@ class Host(Node):
         found = re.search(r"last entry: term (\d+), index (\d+)",
                           raftctl("inspect", self.directory).stdout)
         return tuple(map(int, found.groups())) if found else (0, 0)
+
+    def gate(self, seconds):
+        """Runs the command of "Restart or upgrade the nodes"."""
+        flags = re.search(r"^raftctl status /var/lib/app (.*)", PAGE.read_text(), re.M)[1]
+        return raftctl("status", self.directory, *flags.replace("5m", f"{seconds}s").split())
 
     def join(self, text):
         self.lose_disk()
@@ -92,6 +97,18 @@ class Operator:
         return voters and 2 * len(lost) >= len(voters)
 
     # The recipes of operating.md.
+
+    def pass_gate(self):
+        for host in self.members:
+            done = host.gate(PATIENCE // 2)
+            expect(done.returncode == 0, f"the gate stays closed in a sound cluster: {done}")
+
+    def restart(self, host):
+        until(lambda: not host.leads() or raftctl("transfer", host.directory).returncode == 0,
+              "a transfer")
+        self.pass_gate()
+        host.stop()
+        host.run()
 
     def replace(self, host):
         leader = self.leader()
@@ -252,6 +269,25 @@ def groups_on_different_nodes(folder, _):
         host.answers("placed get", placed)
 
 
+def an_upgraded_node_dies(folder, _):
+    """Stopping the last node would then cost the majority."""
+    operator = Operator(folder, 3)
+    one, two, three = operator.members
+    operator.restart(one)
+    operator.restart(two)
+    one.stop(kill=True)
+    operator.write([two, three])
+    for host in (two, three):
+        host.shows(r"^  1 .* AWAY")
+        done = host.gate(1)
+        expect(done.returncode == 1 and "voter 1 is away" in done.stderr, f"the gate says {done}")
+    operator.work()
+    operator.restart(three)
+    operator.pass_gate()
+    for host in operator.members:
+        host.answers("get", "2")
+
+
 def case(play, row):
     def run(_):
         with scratch() as folder:
@@ -264,7 +300,8 @@ def case(play, row):
 # nothing to lose, and a recovery cannot leave all three behind.
 ROWS = [row for row in itertools.combinations_with_replacement(STATES, 3)
         if set(row) not in ({"stopped"}, {"empty"}, {"left"})]
-CASES = [case(three_nodes, row) for row in ROWS] + [case(groups_on_different_nodes, ["groups"])]
+CASES = [*(case(three_nodes, row) for row in ROWS), case(groups_on_different_nodes, ["groups"]),
+         case(an_upgraded_node_dies, ["rollout"])]
 
 if __name__ == "__main__":
     sys.exit(run_cases(CASES, None, None if "--all" in sys.argv else sys.argv[3:] or IN_CI))

@@ -94,6 +94,7 @@ def members_are_drained_moved_replaced_and_added(folder):
     must("remove", five.directory, 5)
     five.shows("was removed(.|\n)*Replace a lost disk", 1)
     exits(1, "was removed", "status", five.directory, "--wait=0s")
+    exits(1, "was removed", "status", five.directory, "--wait=0s", "--healthy")
     four.has_voters(4)
     four.answers("count", "3")
 
@@ -247,6 +248,7 @@ def two_groups_with_tls_and_a_durable_machine(folder):
     must("remove", one.directory, 2, "--group=7")
     two.shows("Keep the directory", 1)
     must("status", two.directory, "--wait=2m")
+    must("status", two.directory, "--wait=2m", "--healthy")
     two.stop(kill=True)
     exits(2, "--group", "log", two.directory)
     exits(2, "--group", "log", two.directory, "--group=8")
@@ -412,6 +414,8 @@ def one_node_is_monitored_through_its_troubles(folder):
     with open(node.directory / "filler", "wb") as filler:
         os.posix_fallocate(filler.fileno(), 0, 100 << 20)
     node.shows("df -h", 1)
+    must("status", node.directory, "--wait=2m")
+    exits(1, "raftctl: less than 256 MiB", "status", node.directory, "--wait=1s", "--healthy")
     (node.directory / "filler").unlink()
     node.has_voters(1)
 

@@ -53,7 +53,7 @@ TEST_CASE("each trouble comes with its next command", "[control][report]") {
   };
   const std::string own_status = "raftctl status 'my dir' --group=0";
   const std::string other_status = "raftctl status DIRECTORY --group=0";
-  const std::string wait = "raftctl status 'my dir' --wait=10m --group=0";
+  const std::string wait = "raftctl status 'my dir' --wait=10m --healthy --group=0";
   const auto fails = [](Errc code) { return [code](Status& s) { s.failure = Error{code}; }; };
   const std::vector<Case> cases{
       {[](Status& s) { s.peers[0].since_contact = 9s; }, "raftctl remove 'my dir' 2 --group=0",
@@ -108,6 +108,33 @@ TEST_CASE("a node that is cut off names a check and a recipe, but no change", "[
       CHECK_THAT(report.text, !Contains(harm));
     }
   }
+}
+
+// Catches a gate that opens although the next stop would cost a majority, or that never opens.
+TEST_CASE("own troubles and absent voters are problems of health", "[control][report]") {
+  using Problems = std::vector<std::string>;
+  NodeView view = healthy();
+  view.groups.push_back(view.groups[0]);
+  Status& second = view.groups[1];
+  CHECK(health_problems(view).empty());
+
+  second.peers[0].since_contact = 9s;
+  CHECK(health_problems(view) == Problems{"voter 2 is away"});
+  Membership members = *second.membership.membership;
+  members.members[1].role = Role::learner;
+  second.membership.membership = std::make_shared<const Membership>(members);
+  CHECK(health_problems(view).empty());
+  members.outgoing = {{1}, {2}};  // The learner still counts in the old half.
+  second.membership.membership = std::make_shared<const Membership>(members);
+  CHECK(health_problems(view) == Problems{"voter 2 is away"});
+
+  second.failure = Error{Errc::removed};
+  second.is_removed = true;
+  CHECK(health_problems(view).empty());
+
+  view.transport.peers[0].connected = false;
+  view.groups[0].waiting_for = "space";
+  CHECK(health_problems(view) == Problems{"waiting for space", "voter 2 is away"});
 }
 
 TEST_CASE("a peer without a cluster is no second cluster", "[control][report]") {

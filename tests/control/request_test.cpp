@@ -51,6 +51,7 @@ TEST_CASE("a wrong request is refused with its fault", "[control][request]") {
       {{"add", "d", "4", "host:0"}, "no node can dial host:0"},
       {{"recover", "d", "--id=1", "--yes=no"}, "does not take '--yes=...'"},
       {{"status", "d", "--wait=5"}, "'5' is not a duration"},
+      {{"status", "d", "--healthy"}, "--healthy needs --wait"},
       {{"status", "d", "-group=5"}, "does not take '-g...'"},
       {{"log", "d", "--count=0"}, "'0' is not a count"},
       {{"log", "d", "--from=x"}, "'x' is not an index"},

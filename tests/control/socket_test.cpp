@@ -6,6 +6,7 @@
 
 #include <boost/asio/post.hpp>
 #include <boost/asio/use_future.hpp>
+#include <deque>
 #include <filesystem>
 #include <fstream>
 #include <future>
@@ -249,6 +250,36 @@ TEST_CASE("the gate of a restart waits for a stored group to be started", "[cont
     server.node().start_group(shard, std::make_unique<Counter>()).value();
     CHECK(ask({"status", directory, "--wait=1m"}).code == Exit::done);
   }
+}
+
+// Catches a gate that takes the silence of a sleeping group for an absent voter, or the reverse.
+TEST_CASE("the gate judges the voters of a hundred idle groups on each node", "[control]") {
+  const test::Scratch scratch;
+  std::deque<Counter> counters;
+  std::deque<Server> servers;
+  std::map<std::uint64_t, std::string> members;
+  for (const std::uint64_t id : {1U, 2U, 3U}) {
+    ServerOptions options = alone_in(scratch / std::to_string(id));
+    options.id = id;
+    if (id != 1) options.group.founding = join_through({members.at(1)});
+    servers.emplace_back(options, counters.emplace_back()).execute("count");
+    members[id] = servers.back().address();
+  }
+  for (std::uint64_t group = 1; group <= 100; ++group) {
+    const GroupOptions shard{.group = {group}, .founding = bootstrap_with(members)};
+    for (Server& each : servers)
+      each.node().start_group(shard, std::make_unique<Counter>()).value();
+  }
+  const auto gate_says = [&](std::uint64_t id, const std::string& why) {
+    Node& node = servers.at(id - 1).node();
+    const auto sleeps = [&](GroupId group) { return node.group(group)->status().is_asleep; };
+    wait_until([&] { return std::ranges::all_of(node.groups(), sleeps); });
+    const std::string directory = scratch / std::to_string(id);
+    wait_until([&] { return ask({"status", directory, "--wait=1m", "--healthy"}).why == why; });
+  };
+  for (const std::uint64_t id : {1U, 2U, 3U}) gate_says(id, "");
+  servers.pop_back();
+  for (const std::uint64_t id : {1U, 2U}) gate_says(id, "voter 3 is away");
 }
 
 TEST_CASE("failed snapshots and a held version are warnings and metrics", "[control]") {

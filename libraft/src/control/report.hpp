@@ -31,4 +31,8 @@ struct Report {
 /// `names_groups` is set.
 Report report_on(const NodeView& view, const std::string& directory, bool names_groups);
 
+/// Returns this node's first trouble, and the voters that the report shows as AWAY. Empty: there
+/// are none. The groups that have removed this node do not count.
+std::vector<std::string> health_problems(NodeView view);
+
 }  // namespace raft::control

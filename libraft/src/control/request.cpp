@@ -22,8 +22,9 @@ struct Command {
 };
 
 constexpr std::array<Command, 15> commands{{
-    {Verb::status, "status", "DIRECTORY [--wait=DURATION] [--group=GROUP]",
-     "Shows the members, troubles and remedies. --wait=5m waits until this node has caught up."},
+    {Verb::status, "status", "DIRECTORY [--wait=DURATION] [--healthy] [--group=GROUP]",
+     "Shows the members, troubles and remedies. --wait=5m waits until this node has caught up.\n"
+     "      With --healthy it also waits until this node has no trouble and no voter is away."},
     {Verb::metrics, "metrics", "DIRECTORY [--group=GROUP]", "Prints the metrics for Prometheus."},
     {Verb::transfer, "transfer", "DIRECTORY [ID] [--group=GROUP]",
      "Makes this voter the leader. Without ID the leader, wherever it is, picks a successor."},
@@ -179,7 +180,8 @@ Result<Request> parse_arguments(const Command& command, const std::vector<std::s
   Request request{.verb = command.verb,
                   .is_confirmed = given->flags.contains("--yes"),
                   .is_durable = given->flags.contains("--durable"),
-                  .is_stale = given->flags.contains("--stale")};
+                  .is_stale = given->flags.contains("--stale"),
+                  .needs_health = given->flags.contains("--healthy")};
   for (std::string part : split(command.syntax, ' ')) {
     const bool is_optional = part.starts_with('[');
     if (is_optional) part = part.substr(1, part.size() - 2);
@@ -194,6 +196,7 @@ Result<Request> parse_arguments(const Command& command, const std::vector<std::s
     }
     if (!assigned) return assigned.error();
   }
+  if (request.needs_health && !request.wait) return misuse("--healthy needs --wait");
   if (given->positional.empty()) return request;
   return surplus(command, given->positional.front());
 }

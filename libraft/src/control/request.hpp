@@ -48,6 +48,7 @@ struct Request {
   bool is_durable = false;
   bool is_stale = false;
   std::optional<Duration> wait{};
+  bool needs_health = false;  ///< Only with `wait`.
   std::optional<Index> from{};
   std::uint64_t count = 20;
 };

@@ -192,9 +192,15 @@ class ControlCommand {
 
   /// Tries once. The tool asks again if time is left, as it does while no node listens.
   Outcome status_once_current(Duration patience) const {
-    const std::string obstacle = await_groups(patience);
-    status(look(request_.group));
-    return {obstacle.empty() ? Exit::done : Exit::refused, obstacle};
+    std::string missing = await_groups(patience);
+    const control::NodeView view = look(request_.group);
+    status(view);
+    if (request_.needs_health) {
+      for (const std::string& problem : control::health_problems(view)) {
+        missing.append(missing.empty() ? "" : "; ").append(problem);
+      }
+    }
+    return {missing.empty() ? Exit::done : Exit::refused, missing};
   }
 
   Outcome metrics(const control::NodeView& view) const {
