@@ -363,11 +363,12 @@ def the_alerts_of_the_page_fire(folder):
     rules = re.search(r"```promql\n(.*?)```", PAGE.read_text(), re.S)[1].splitlines()
     file = 'node_textfile_mtime_seconds{file="/var/lib/prometheus/node-exporter/raft.prom",'
     healthy = {file: "0+60x20", "raft_term{": "2+0x20", "raft_executor_stalled{": "0+0x20",
-               "raft_member_apply_delay_seconds{": "0+0x20",
+               "raft_member_apply_delay_seconds{": "0+0x20", "raft_groups_not_running{": "0+0x20",
                "raft_certificate_end_seconds{": "9000000+0x20"}
     troubles = [{}, {"raft_term{": "2 stale"}, {file: "0+0x20"},
                 {"raft_executor_stalled{": "1+0x20"}, {"raft_certificate_end_seconds{": "900+0x20"},
-                {"raft_member_apply_delay_seconds{": "0+60x20"}]
+                {"raft_member_apply_delay_seconds{": "0+60x20"},
+                {"raft_groups_not_running{": "1+0x20"}]
     firing = "count by (instance) (" + " or ".join(f"({rule}\n)" for rule in rules) + ")"
     tests = [{"interval": "1m",
               "input_series": [{"series": f'{name}instance="{host}"}}', "values": values}
