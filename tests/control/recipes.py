@@ -85,7 +85,7 @@ def members_are_drained_moved_replaced_and_added(folder):
     (four.directory / ".store/table").mkdir(parents=True)
     exits(1, "it has .store", *join)
     (four.directory / ".store").rename(four.directory / ".snapshot")
-    exits(0, "store is the program's data_dir", *join)
+    must(*join)
     four.run()
     five.run()
     must(*advice_in(five.shows("raftctl add", 1), "add", DIRECTORY=two.directory))
@@ -158,6 +158,26 @@ def a_backup_is_restored_and_a_lost_majority_recovered(folder):
         node.run()
     two.answers("count", "3")
     expect(int(two.ask("index")) > last_index + 1000, "the indexes have not jumped")
+
+
+def a_restore_into_the_parent_stops_the_node(folder):
+    node = Node(folder, 1, [])
+    node.members.append(node)
+    node.run()
+    node.answers("count", "1")
+    must("backup", node.directory, folder / "backup")
+    node.lose_disk()
+    parent, node.directory = node.directory, node.directory / "raft"
+    node.directory.mkdir()
+    must("restore", parent, folder / "backup")
+    node.run("sh", "-c", 'exec "$0" "$@" 2>errors')
+    expect(node.ask("get") == "" and node.process.wait(PATIENCE) == 1, "the node starts empty")
+    errors = (folder / "errors").read_text()
+    advice = re.search(r"(/.*) is a backup outside .* move it to (.*);", errors)
+    expect(advice, errors)
+    os.rename(*advice.groups())
+    node.run()
+    node.answers("count", "2")
 
 
 def certificate_of(node):
@@ -546,6 +566,7 @@ def in_scratch(case):
 
 CASES = [members_are_drained_moved_replaced_and_added,
          a_backup_is_restored_and_a_lost_majority_recovered,
+         a_restore_into_the_parent_stops_the_node,
          two_groups_with_tls_and_a_durable_machine,
          one_node_is_monitored_through_its_troubles,
          a_restart_is_awaited_and_a_fatal_command_passed,

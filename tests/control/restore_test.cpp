@@ -33,6 +33,7 @@ struct Setting {
   const test::Scratch scratch;
   const std::string backup = scratch / "backup";
   const std::string restore = scratch / "node/restore";
+  const std::string in_parent = scratch / "restore";
   ServerOptions options = alone_in(scratch / "node");
 };
 
@@ -48,6 +49,7 @@ TEST_CASE_METHOD(Setting, "a file beside a member undoes no command", "[control]
   CHECK(count_once() == "1");
   fs::copy_file(backup, restore);
   fs::copy_file(backup, restore + ".part");
+  fs::copy_file(backup, in_parent);
   options.group.founding.backup = GENERATE(false, true) ? backup : "";
   CHECK(count_once() == "2");
   CHECK(fs::exists(restore));
@@ -70,6 +72,70 @@ TEST_CASE_METHOD(Setting, "an unfinished copy stops the bootstrap", "[control][r
   CHECK_THROWS_WITH(count_once(), Catch::Contains("has not finished") && Catch::Contains(part));
   std::ofstream(part) << "the program's notes";
   CHECK(count_once() == "1");
+}
+
+// Catches a cluster that starts empty, because the operator has given raftctl the wrong directory.
+TEST_CASE_METHOD(Setting, "a backup in the parent stops the bootstrap", "[control][restore]") {
+  fs::copy_file(backup, in_parent);
+  SECTION("of a plain directory") {}
+  SECTION("of a path that ends with a slash") { options.data_dir += "/"; }
+  SECTION("beside the program's own file") { std::ofstream(restore) << "the program's notes"; }
+  SECTION("with another backup") { options.group.founding.backup = backup; }
+  SECTION("of a link") {
+    fs::remove(options.data_dir);
+    fs::create_directories(scratch / "disk/node");
+    fs::create_directory_symlink("disk/node", options.data_dir);
+  }
+  SECTION("of a link's target") {
+    fs::create_directory(scratch / "links");
+    options.data_dir = scratch / "links/node";
+    fs::create_directory_symlink("../node", options.data_dir);
+  }
+  CHECK_THROWS_WITH(count_once(), Catch::Contains(in_parent + " is a backup outside") &&
+                                      Catch::Contains("move it to " + options.data_dir));
+  fs::rename(in_parent, restore);
+  options.group.founding = bootstrap_alone();
+  CHECK(count_once() == "3");
+}
+
+TEST_CASE_METHOD(Setting, "an unfinished copy in the parent stops it too", "[control][restore]") {
+  fs::copy_file(backup, in_parent + ".part");
+  CHECK_THROWS_WITH(count_once(), Catch::Contains(in_parent + ".part is a backup outside"));
+}
+
+TEST_CASE_METHOD(Setting, "nothing else in the parent stops a node", "[control][restore]") {
+  std::string expected = "1";
+  SECTION("another file") { std::ofstream(in_parent) << "the program's notes"; }
+  SECTION("an empty file") { std::ofstream(in_parent + ".part").flush(); }
+  SECTION("a folder") { fs::create_directory(in_parent); }
+  SECTION("a pipe") { REQUIRE(::mkfifo(in_parent.c_str(), 0600) == 0); }
+  SECTION("a backup") {
+    fs::copy_file(backup, in_parent);
+    SECTION("beside another group") { options.group.group = {7}; }
+    SECTION("that the program names") { options.group.founding.backup = in_parent, expected = "3"; }
+    SECTION("after a second, right restore") { fs::copy_file(backup, restore), expected = "3"; }
+  }
+  CHECK(count_once() == expected);
+}
+
+TEST_CASE_METHOD(Setting, "an unreadable parent stops no node", "[control][restore]") {
+  fs::copy_file(backup, in_parent);
+  boost::asio::io_context context;
+  const auto node =
+      Node::open(context, {.id = {1}, .data_dir = options.data_dir, .listen = "127.0.0.1:0"})
+          .value();
+  fs::permissions(options.data_dir, fs::perms::all);
+  for (const auto& entry : fs::recursive_directory_iterator(options.data_dir)) {
+    fs::permissions(entry, fs::perms::all);
+  }
+  fs::permissions(scratch / ".", fs::perms::all);
+  // It may only be searched, as the home directory of another user.
+  fs::permissions(GENERATE(false, true) ? scratch / "." : in_parent, fs::perms{0111});
+  ::setfsuid(65534);  // Root would read it all the same.
+  const Result<Group*> started = node->start_group(options.group, std::make_unique<Counter>());
+  ::setfsuid(::geteuid());
+  fs::permissions(scratch / ".", fs::perms::owner_all);
+  CHECK((started ? "" : started.error().detail) == "");
 }
 
 TEST_CASE_METHOD(Setting, "a group that was erased does not take the file", "[control][restore]") {
@@ -114,6 +180,7 @@ TEST_CASE_METHOD(Setting, "a node that joins leaves the file alone", "[control][
   Counter first_counter;
   Server first(alone_in(scratch / "first"), first_counter);
   first.execute("count");
+  fs::copy_file(backup, in_parent);
   options.id = 2;
   options.group.founding = join_through({first.address()});
   CHECK(count_once() == "2");

@@ -12,7 +12,7 @@ namespace raft::node {
 /// holds only for the first bootstrap of group 0 in this directory. So a file that is left behind
 /// never replaces a newer state.
 /// Errors, after which the group must not begin at all: the file cannot be read, its copy is
-/// unfinished, or `options` name another first state.
+/// unfinished, it lies in the parent of the data directory, or `options` name another first state.
 Result<std::string> find_restore_file(DataDirectory& directory, const GroupOptions& options);
 
 }  // namespace raft::node
