@@ -31,4 +31,6 @@ endif()
 message(STATUS "kvserver's allocator: jemalloc (${jemalloc_library})")
 set(kvserver_jemalloc ${jemalloc_library} CACHE INTERNAL "")
 target_sources(kvserver PRIVATE jemalloc.cpp)
-target_link_libraries(kvserver PRIVATE ${jemalloc_library})
+# jemalloc has an operator new that bypasses malloc(), and with it heap profilers and checkers. The
+# C++ library comes first, so that its operator is used.
+target_link_libraries(kvserver PRIVATE stdc++ ${jemalloc_library})

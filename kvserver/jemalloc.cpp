@@ -1,6 +1,7 @@
 // What the executable must define in order to run on jemalloc.
-#include <malloc.h>
-
+#include <algorithm>
+#include <cerrno>
+#include <cstddef>
 #include <cstdlib>
 
 extern "C" {
@@ -14,8 +15,12 @@ extern "C" {
     "dirty_decay_ms:1000";
 
 // The jemalloc of conda-forge lacks this function, and its free() crashes on a block of glibc's.
+// This definition also hides that of a heap profiler, so it calls functions that profilers know.
 [[gnu::used, gnu::visibility("default")]] void* aligned_alloc(std::size_t alignment,
                                                               std::size_t size) noexcept {
-  return ::memalign(alignment, size);
+  if (alignment <= alignof(std::max_align_t)) return std::malloc(std::max(size, alignment));
+  void* block = nullptr;
+  if (const int error = ::posix_memalign(&block, alignment, size)) errno = error;
+  return block;
 }
 }

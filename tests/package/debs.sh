@@ -50,7 +50,8 @@ cmp "$source/kvserver/clients/cache.hpp" usr/include/kvserver/cache.hpp
 for need in adduser procps libjemalloc librocksdb libssl; do
   grep -q "^Depends: .*$need" DEBIAN/control
 done
-python3 -B "$source/tests/operator/allocator.py" usr/bin/kvserver test_the_data_is_in_jemalloc
+python3 -B "$source/tests/operator/allocator.py" usr/bin/kvserver \
+  test_the_data_is_in_jemalloc test_a_heap_profiler_sees_the_data
 [ "$(cat ../{raftctl,libraft-cpp-dev}/DEBIAN/control | grep -c jemalloc)" = 0 ]
 # Beside an older Boost, the server links Program_options statically and needs no package for it.
 if objdump --private-headers usr/bin/kvserver | grep 'NEEDED *libboost_program_options'; then
