@@ -54,6 +54,16 @@ std::optional<std::chrono::milliseconds> listed_ttl(const boost::json::object& l
   return std::chrono::ceil<std::chrono::milliseconds>(left);
 }
 
+// It does not quote the field's name, which may be a key of the user's.
+Failure unknown_field() {
+  std::string allowed;
+  for (const std::string_view name : listed_fields) {
+    allowed.append(allowed.empty() ? "" : ", ").append(name);
+  }
+  return {Exit::file, "there is a field that is not one of " + allowed +
+                          "; if a key or value is in Base64, use the field that ends in _base64"};
+}
+
 }  // namespace
 
 boost::json::object listed_line(const boost::json::object& item) {
@@ -73,12 +83,13 @@ ListedKey parse_listed_line(std::string_view line) {
   const boost::json::value parsed = boost::json::parse(line, error, {}, flat);
   const boost::json::object* const object = parsed.if_object();
   if (object == nullptr) {
-    throw Failure(Exit::file, "expected one JSON object in UTF-8, as list --json prints it");
+    throw Failure(Exit::file, R"(expected one JSON object in UTF-8 on each line, with strings as )"
+                              R"(its key and value, such as {"key":"k","value":"v"})");
   }
   // Ignoring a misspelt ttl would make the key permanent.
   for (const auto& each : *object) {
     if (std::ranges::count(listed_fields, std::string_view(each.key())) == 0) {
-      throw Failure(Exit::file, "there is a field that list --json does not print");
+      throw unknown_field();
     }
   }
   auto key = listed_bytes(*object, "key");

@@ -1,15 +1,20 @@
 #!/usr/bin/env python3
 """copying.py KVSERVER KVCTL [CASE...]: moves keys between two clusters with list and import."""
+import http.server
 import json
 import os
 import pathlib
+import re
+import shutil
 import subprocess
 import sys
+import threading
 
 from kvctl import Kvctl, fake_node, same
-from rig.checks import PATIENCE, expect, run_cases
+from rig.checks import PATIENCE, expect, run_cases, skip
 from rig.cluster import Cluster
 from rig.node import path_of
+from rig.ports import HOST
 from rig.process import scratch
 
 MANUAL = pathlib.Path(__file__).resolve().parents[2] / "docs/server"
@@ -29,20 +34,29 @@ def stored(kvctl, prefix):
     return {each["key"]: each["value"] for each in kvctl.json("list", prefix)}
 
 
-def run_manual(kvctl, page, start):
-    text = (MANUAL / page).read_text()
-    command = text[text.index(start):].partition("```")[0]
-    command = command.replace("10.0.0.1:6001", kvctl.source.http)
-    command = command.replace("10.0.1.1:6001", kvctl.target.http)
-    patient = f'kvctl() {{ "$0" "$@" --timeout={PATIENCE}; }}; set -o pipefail; '
-    return subprocess.check_output(["bash", "-c", patient + command, kvctl.program],
-                                   env=kvctl.variables, timeout=PATIENCE)
+def block_with(page, text):
+    return next(block for block in (MANUAL / page).read_text().split("```")[1::2] if text in block)
+
+
+def run_manual(kvctl, block, code=0, source=None):
+    block = block.replace("10.0.0.1:6001", source or kvctl.source.http)
+    block = block.replace("10.0.1.1:6001", kvctl.target.http)
+    patient = f'kvctl() {{ "$0" "$@" --timeout={PATIENCE}; }}; '
+    done = subprocess.run(["bash", "-c", patient + block, kvctl.program], cwd=kvctl.folder,
+                          env=kvctl.variables, stdout=subprocess.PIPE, timeout=PATIENCE)
+    same(done.returncode, code)
+    return done.stdout
+
+
+COPY = block_with("kvctl.md", "kvctl list shop/")
 
 
 def the_manual_names_the_largest_keys(kvctl):
     kvctl(IMPORT, data=b"".join(line(f'a "ttl": "size":{n}', "v" * 100 * n) +
                                 line(f"b:{n}", "v" * 100 * n, ttl=3600) for n in range(12)))
-    shown = run_manual(kvctl, "operations.md", "kvctl list --keys").decode().splitlines()
+    largest = block_with("operations.md", "kvctl list --keys")
+    run_manual(kvctl, "kvctl() { return 4; }" + largest, code=4)
+    shown = run_manual(kvctl, largest).decode().splitlines()
     same([(row.split()[0], json.loads(row.split(" ", 2)[2])["key"]) for row in shown],
          [(kind, f"{name}:{n}") for kind, name in (("expiring", "b"),
                                                    ("permanent", 'a "ttl": "size"'))
@@ -58,7 +72,7 @@ def a_prefix_arrives_equal(kvctl):
     for key, (value, ttl) in keys.items():
         same(kvctl.source.ask("PUT", f"{path_of(key)}?ttl={ttl}&timeout=1m", value).status, 201)
     kvctl(f"{IMPORT} --urls={kvctl.source.http}", data=lines("shop/n", 1100) + line("other"))
-    same(run_manual(kvctl, "kvctl.md", "kvctl list shop/"), b"1105\n")
+    same(run_manual(kvctl, COPY), b"1105\n")
     for key, (value, ttl) in keys.items():
         reply = kvctl.target.ask("GET", path_of(key))
         expect(reply.body == value, f"{key!r:.50} has another value")
@@ -66,6 +80,49 @@ def a_prefix_arrives_equal(kvctl):
         expect(ttl - 600 < left <= ttl + 1, f"{key!r:.50} has the ttl {left} instead of {ttl}")
     same(stored(kvctl, "shop/n"), {f"shop/n{number:04}": "v" for number in range(1100)})
     same(kvctl("delete shop/ --prefix"), b"1105\n")
+
+
+def a_copy_fails_if_its_list_ends_early(kvctl):
+    class FailsAfterOnePage(http.server.BaseHTTPRequestHandler):
+        def do_GET(self):
+            self.send_response(409 if "after=" in self.path else 200)
+            self.send_header("X-Raft-Node", "1")
+            self.end_headers()
+            self.wfile.write(b'{"items":[{"key":"shop/a","value":"v"}],"next":"61"}')
+
+    with http.server.HTTPServer((HOST, 0), FailsAfterOnePage) as source:
+        threading.Thread(target=source.serve_forever, daemon=True).start()
+        run_manual(kvctl, COPY, code=7, source=f"{HOST}:{source.server_port}")
+        source.shutdown()
+    same((kvctl.folder / "keys").read_text().count("\n"), 1)
+    kvctl(f"{IMPORT} --urls={kvctl.source.http}", data=lines("shop/n", 100))
+    run_manual(kvctl, "trap '' XFSZ; ulimit -f 1" + COPY, code=9)  # The file cannot grow.
+    same(stored(kvctl, "shop/"), {})
+
+
+def a_copy_within_a_cluster_does_not_read_its_own_writes(kvctl):
+    """The list has three pages, and the new names follow the old ones."""
+    kvctl(IMPORT, data=lines("shop/n", 3000, "v" * 100))
+    renaming = re.sub(r"--json \S+", r"\g<0> | sed s,shop/,shop/v2/,", COPY)
+    same(run_manual(kvctl, renaming, source=kvctl.target.http), b"3000\n")
+    same(kvctl("delete shop/ --prefix"), b"6000\n")
+
+
+def exports_of_other_stores_are_converted(kvctl):
+    if not shutil.which("jq"):
+        return skip("jq is missing")
+    exports = {
+        "etcdctl": '{"header":{"revision":3},"kvs":[{"key":"c2hvcC9h","create_revision":2,'
+                   '"value":"/wA="},{"key":"c2hvcC9l","create_revision":3}],"count":2}',
+        "consul": json.dumps([{"key": "shop/a", "flags": 0, "value": "/wA="},
+                              {"key": "shop/e", "flags": 0, "value": ""}], indent="\t")}
+    for tool, export in exports.items():
+        block = block_with("kvctl.md", tool)
+        same(run_manual(kvctl, f"{tool}() {{ echo '{export}'; }}" + block), b"2\n")
+        same([kvctl("get shop/a"), kvctl("get shop/e"), kvctl("delete shop/ --prefix")],
+             [b"\xff\0", b"", b"2\n"])
+        run_manual(kvctl, f"{tool}() {{ return 70; }}" + block, code=70)
+        same(stored(kvctl, "shop/"), {})
 
 
 def an_edited_file_is_read_and_can_be_read_again(kvctl):
@@ -95,10 +152,13 @@ def a_bad_line_stops_the_import_after_the_lines_before_it(kvctl):
             ("give either", line("bad/kept", value_base64="")),
             *(("value_base64 is not Base64", line("bad/kept", None, value_base64=text))
               for text in ("ab!d", "abcde", "YQ==YQ==", "\u00e4")),
-            ("ttl must be", line("bad/kept", ttl="0")), ("there is a field", line("a", tll=5)),
-            *(("expected one JSON object", text + b"\n") for text in (
-                b'{"key":"bad/kept","value":"cu', b"[]", line("a").strip() + b"\0",
-                line("a").decode().encode("utf-16")))]):
+            ("ttl must be", line("bad/kept", ttl="0")),
+            ("there is a field that is not one of key, key_base64, value, value_base64, index, "
+             "size, ttl;", line("a", tll=5)),
+            *(("expected one JSON object in UTF-8 on each line, with strings as its key and value",
+               text + b"\n") for text in (
+                b'{"key":"bad/kept","value":"cu', b"[]", b"{", line("a").strip() + b"\0",
+                line("a", {"b": 1}), line("a").decode().encode("utf-16")))]):
         kvctl.fails(9, f"stopped at line 3, with 1 key written: {words}", "import",
                     data=line("bad/before", str(number)) + b"\n" + bad + line("bad/after"))
         same(stored(kvctl, "bad/"), {"bad/before": str(number), "bad/kept": "old"})
@@ -120,6 +180,8 @@ def a_failed_write_names_its_line(kvctl):
 
 # The first case needs an empty target, and the last one fills it.
 CASES = [the_manual_names_the_largest_keys, a_prefix_arrives_equal,
+         a_copy_fails_if_its_list_ends_early, a_copy_within_a_cluster_does_not_read_its_own_writes,
+         exports_of_other_stores_are_converted,
          an_edited_file_is_read_and_can_be_read_again, an_expired_key_never_becomes_permanent,
          a_bad_line_stops_the_import_after_the_lines_before_it, a_failed_write_names_its_line]
 
