@@ -118,7 +118,7 @@ def a_lost_majority_is_recovered(cluster: StatefulSet) -> None:
     cluster.scale(range(1, 4))
     section = MANUAL.partition("### A lost majority on Kubernetes")[2].partition("\n#")[0]
     copies: dict[str, Pod] = {}
-    for line in re.findall(r"^kubectl (.*)", section, re.M):
+    for line in re.findall(r"^ *kubectl (.*)", section, re.M):
         kubectl(cluster, shlex.split(line), copies)
     wait_voters(pods, PATIENCE)
     for pod in pods:

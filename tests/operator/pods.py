@@ -117,7 +117,7 @@ class StatefulSet:
     """The pods by their ordinals, and the clients' Service before those that are ready."""
 
     def __init__(self, binary: str, folder: pathlib.Path) -> None:
-        (command,) = re.findall(r"^kvserver (certificates '.*kvserver-peers.*)$", MANUAL, re.M)
+        (command,) = re.findall(r"^ *kvserver (certificates '.*kvserver-peers.*)$", MANUAL, re.M)
         subprocess.run([os.path.abspath(binary), *shlex.split(command)], cwd=folder, check=True,
                        env=environment(), stdout=subprocess.DEVNULL)
         self.pods = {number: Pod(binary, folder, number) for number in (1, 2, 3, 4)}

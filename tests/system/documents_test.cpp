@@ -65,13 +65,22 @@ std::string with_checks(const std::string& commands) {
   return checked;
 }
 
+// The nodes of machines.sh would end with a subshell, so a block in one becomes a group. The
+// script has `set -e` anyway, and tests/operator/failed_steps.py runs the subshells.
+std::string without_subshells(std::string block) {
+  replace_all(block, "(set -e\n", "{\n");
+  replace_all(block, "\n)\n", "\n}\n");
+  return block;
+}
+
 // The commands that install the machines, from which other pages continue.
 std::string deployment() {
   const std::string text = read_all(fs::path(repository()) / "docs/server/first-cluster.md");
   const auto end = text.find("\n## Use it from programs");
   REQUIRE(end != std::string::npos);
   std::string commands;
-  for (const std::string& block : code_in(text.substr(0, end), "sh")) commands += block;
+  for (const std::string& block : code_in(text.substr(0, end), "sh"))
+    commands += without_subshells(block);
   return commands;
 }
 
@@ -123,7 +132,8 @@ TEST_CASE("the commands of the documents work", "[system][documents]") {
   bool has_commands = false;
   for (const std::string& section : sections_of(document)) {
     std::string commands;
-    for (const std::string& block : code_in(section, "sh")) commands += with_checks(block);
+    for (const std::string& block : code_in(section, "sh"))
+      commands += with_checks(without_subshells(block));
     if (commands.empty()) continue;
     has_commands = true;
     INFO(document << ": " << section.substr(0, section.find('\n')));
