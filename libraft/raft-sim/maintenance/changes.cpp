@@ -125,6 +125,7 @@ class MemberChanger {
     } else {
       MembershipChange change = draw_change();
       change.force = chance(random_, 5);
+      if (may_end_room(change)) before = Writes::that_free_space;
       asks_for(change, is_excused);
       is_excused = is_excused || change.force;
     }
@@ -140,6 +141,16 @@ class MemberChanger {
                                  faults_.cannot_dial_each_other(stage_.members().voters()));
     stage_.require(is_excused || is_partitioned || goes_on, "V37", "writes stop" + what);
     return goes_on;
+  }
+
+  /// Whether the majority with space needs a voter that the change removes or demotes, and that
+  /// needs a snapshot. The leader lets such a voter go, and may then refuse to add data.
+  bool may_end_room(const MembershipChange& change) const {
+    return !core::has_quorum(stage_.members(), [&](NodeId id) {
+      const bool leaves =
+          std::ranges::count(change.remove, id) + std::ranges::count(change.demote, id) > 0;
+      return faults_.answers_with_room(id) && !(leaves && faults_.needs_snapshot(id));
+    });
   }
 
   /// Describes the newest membership stored on any node. That membership may be uncommitted.

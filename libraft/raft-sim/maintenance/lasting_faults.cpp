@@ -205,10 +205,13 @@ bool LastingFaults::cannot_dial_each_other(const std::vector<NodeId>& ids) const
   return ids.size() > 1 && std::ranges::all_of(ids, [&](NodeId id) { return is_undialable(id); });
 }
 
-bool LastingFaults::is_stranded(NodeId id) const {
+bool LastingFaults::needs_snapshot(NodeId id) const {
   const Index compacted = world_.replica(stage_.leader())->core().log().base().last.index;
-  return is_undialable(stage_.leader()) &&
-         world_.replica(id)->core().log().last_index() < compacted;
+  return world_.replica(id)->core().log().last_index() < compacted;
+}
+
+bool LastingFaults::is_stranded(NodeId id) const {
+  return is_undialable(stage_.leader()) && needs_snapshot(id);
 }
 
 bool LastingFaults::is_undialable(NodeId id) const {

@@ -61,6 +61,8 @@ class LastingFaults {
   bool seems_to_have_room(NodeId id) const;
   /// Whether the node answers the leader, and has disk space for both log entries and a snapshot.
   bool answers_with_room(NodeId id) const;
+  /// Whether the leader has compacted entries that the node lacks. Both must work.
+  bool needs_snapshot(NodeId id) const;
   /// Whether the leader has had the time and the evidence to notice every fault.
   bool are_noticeable() const;
   /// Returns the followers that have a `cut_off` fault but are still connected to the leader. The
