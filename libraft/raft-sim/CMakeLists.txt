@@ -1,8 +1,9 @@
 # The simulator as a command, and the scenarios that only it plays.
 add_library(raft_scenarios STATIC EXCLUDE_FROM_ALL
   degraded/conditions.cpp degraded/degraded.cpp degraded/load.cpp
-  maintenance/changes.cpp maintenance/fleet.cpp maintenance/lasting_faults.cpp
-  maintenance/large_states.cpp maintenance/maintenance.cpp maintenance/replacements.cpp
+  maintenance/changes.cpp maintenance/deletions.cpp maintenance/fleet.cpp
+  maintenance/lasting_faults.cpp maintenance/large_states.cpp maintenance/maintenance.cpp
+  maintenance/replacements.cpp
   scenarios/absences.cpp scenarios/at_rest.cpp scenarios/contradictions.cpp scenarios/damage.cpp
   scenarios/lasting.cpp scenarios/leaders.cpp scenarios/members.cpp scenarios/mistakes.cpp
   scenarios/outsider.cpp scenarios/replacement.cpp scenarios/requests.cpp

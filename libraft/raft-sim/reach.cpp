@@ -24,8 +24,10 @@ Family steps_of_maintenance() {
            "a disk stays short",
            "a disk stays slow",
            "a disk stays stalled",
+           "a group is deleted during a fault",
            "a group moves",
            "a group's id is used again",
+           "a host is down",
            "a host is replaced",
            "a leader dies as it is elected",
            "a leader is isolated in a change",
@@ -43,6 +45,7 @@ Family steps_of_maintenance() {
            "all disks stay short",
            "an old directory returns",
            "the faults end",
+           "the power fails as a group ends",
            "two directories run under one id"}};
 }
 

@@ -22,6 +22,11 @@ replica::Replica* Directory::working(GroupId group) {
   return hosted == nullptr || hosted->failure() ? nullptr : hosted->replica();
 }
 
+bool Directory::has(const Lineage& lineage) const {
+  const auto found = replicas.find(lineage.group);
+  return found != replicas.end() && found->second.lineage == &lineage;
+}
+
 void Directory::violated(GroupId group, const char* invariant, const std::string& what) {
   fleet_.world_.violated({}, invariant,
                          "group " + to_string(group) + ": " + node_name(node.id) + " " + what);
@@ -48,15 +53,19 @@ void Directory::receives(GroupId group, const Message& message) {
   }
 }
 
-/// Checks that all replicas apply the same sequence of commands (C5). Logs here stay too short for
-/// snapshots, so every process applies that sequence from the start.
+/// Checks that all replicas apply the same sequence of commands, all of them their own group's
+/// (C5). Logs here stay too short for snapshots, so every process applies that sequence from the
+/// start.
 void Directory::applies(GroupId group, BytesView command) {
   if (!replicas.contains(group)) return;  // A stopped group may still be applying commands.
   Replica& own = replicas.at(group);
   std::vector<Bytes>& commands = own.lineage->commands;
   if (own.applied == commands.size()) commands.emplace_back(command);
   const Bytes& expected = commands.at(own.applied++);
-  if (own.lineage->is_rightful && expected != command) {
+  if (!own.lineage->is_rightful) return;
+  if (!own.lineage->proposed.contains(Bytes(command))) {
+    violated(group, "C5", "applies " + Bytes(command) + ", which is of another group with this id");
+  } else if (expected != command) {
     violated(group, "C5", "applies " + Bytes(command) + " in place of " + expected);
   }
 }
@@ -66,12 +75,8 @@ void Directory::applies(GroupId group, BytesView command) {
 void Directory::turn_ended() {
   for (auto& [group, own] : replicas) {
     const replica::HostedGroup* const hosted = node.hosted(group);
-    if (hosted == nullptr || hosted->replica() == nullptr) continue;
+    if (hosted == nullptr || hosted->replica() == nullptr || !own.lineage->is_rightful) continue;
     const core::Core& core = hosted->replica()->core();
-    if (!own.lineage->is_rightful) {
-      if (core.is_leader()) fleet_.end_revival(*this);
-      continue;
-    }
     const std::optional<Error> failure = hosted->failure();
     if (!failure) {
       follow(own, core);
@@ -128,8 +133,7 @@ Directory* Fleet::leader(const Lineage& lineage) {
   Term highest;
   for (const NodeId id : ids()) {
     const replica::Replica* const replica = directory(id).working(lineage.group);
-    if (replica == nullptr || directory(id).replicas.at(lineage.group).lineage != &lineage)
-      continue;
+    if (replica == nullptr || !directory(id).has(lineage)) continue;
     if (!replica->core().is_leader() || replica->core().term() < highest) continue;
     found = &directory(id);
     highest = replica->core().term();
@@ -160,6 +164,7 @@ void Fleet::start(Directory& directory) {
   world_.trace().event(directory.node.id, "starts",
                        {directory.node.instance().low, directory.node.instance().high});
   for (const auto& [group, own] : directory.replicas) start_group(directory, group);
+  for (const GroupId group : directory.deleted) check_refusal(directory, group);
 }
 
 void Fleet::stop(Directory& directory) {
@@ -201,18 +206,35 @@ void Fleet::replace_disk(NodeId id, bool moves) {
 
 void Fleet::bring_back_old_directory(NodeId id) {
   Host& host = hosts_.at(id);
-  if (host.directories.size() < 2 || host.old_runs_until) return;
+  if (host.directories.size() < 2 || host.troubled_until) return;
   const std::size_t last = host.directories.size() - 2;
   Directory& old = *host.directories[chance(random_, 80) ? last : random_.between(0, last + 1)];
   if (old.node.address == directory(id).node.address || chance(random_, 70)) stop(directory(id));
   note(
       world_, id,
       directory(id).node.is_up() ? "two directories run under one id" : "an old directory returns");
-  host.old_runs_until = world_.now() + draw_length();
+  host.troubled_until = world_.now() + draw_length();
   start(old);
 }
 
 // --- faults ---
+
+void Fleet::take_down(NodeId id) {
+  Host& host = hosts_.at(id);
+  if (host.troubled_until) return;
+  note(world_, id, "a host is down");
+  stop(directory(id));
+  host.troubled_until = world_.now() + 2 * draw_length();
+}
+
+void Fleet::isolate(NodeId id) {
+  for (const NodeId other : ids()) {
+    if (other == id) continue;
+    world_.network().block(id, other);
+    world_.network().block(other, id);
+  }
+  isolated_until_ = world_.now() + draw_length();
+}
 
 void Fleet::aim_faults(const Lineage* target) {
   target_ = target;
@@ -234,14 +256,8 @@ Duration Fleet::draw_length() {
 void Fleet::members_changed(const Lineage& lineage) {
   const Directory* const leading = leader(lineage);
   if (leading == nullptr || !strikes(lineage)) return;
-  const NodeId id = leading->node.id;
-  note(world_, id, "a leader is isolated in a change");
-  for (const NodeId other : ids()) {
-    if (other == id) continue;
-    world_.network().block(id, other);
-    world_.network().block(other, id);
-  }
-  isolated_until_ = world_.now() + draw_length();
+  note(world_, leading->node.id, "a leader is isolated in a change");
+  isolate(leading->node.id);
 }
 
 /// May crash the new leader before its first append reaches a peer. Its host may then restart from
@@ -256,16 +272,6 @@ void Fleet::elected(const Lineage& lineage, Directory& winner) {
   });
 }
 
-/// Stops an old data directory that has become the leader of a deleted group. Nothing tells that
-/// group from a new one with the same id, so the manual forbids starting such a directory.
-void Fleet::end_revival(Directory& leader) {
-  if (&leader == &directory(leader.node.id)) return;
-  world_.later({}, [this, &leader] {
-    note(world_, leader.node.id, "a deleted group elects a leader");
-    stop_unheard(leader);
-  });
-}
-
 /// Crashes the process, and drops the messages that it has sent but that have not arrived.
 void Fleet::stop_unheard(Directory& directory) {
   for (const NodeId other : ids()) {
@@ -276,7 +282,7 @@ void Fleet::stop_unheard(Directory& directory) {
 
 bool Fleet::is_calm() const {
   return !isolated_until_ && std::ranges::none_of(hosts_, [](const auto& item) {
-    return item.second.old_runs_until.has_value();
+    return item.second.troubled_until.has_value();
   });
 }
 
@@ -289,8 +295,9 @@ void Fleet::end_disruption() {
   const auto disrupts = [&](const auto& item) {
     constexpr std::uint64_t lost_elections_max = 20;
     const replica::Replica* const replica = own.working(item.first);
-    return replica != nullptr && replica->core().term().value >
-                                     replica->core().log().last().term.value + lost_elections_max;
+    if (replica == nullptr || item.second.lineage->has_ended) return false;
+    const core::Core& core = replica->core();
+    return core.term().value > core.log().last().term.value + lost_elections_max;
   };
   if (std::ranges::none_of(own.replicas, disrupts)) return;
   eager_timeout_ = options_.timing.election_timeout;
@@ -304,8 +311,9 @@ void Fleet::step() {
     world_.network().heal_all();
   }
   for (auto& [id, host] : hosts_) {
-    if (host.old_runs_until && world_.now() < *host.old_runs_until) continue;
-    host.old_runs_until.reset();
+    for (const std::unique_ptr<Directory>& each : host.directories) follow_orders(*each);
+    if (host.troubled_until && world_.now() < *host.troubled_until) continue;
+    host.troubled_until.reset();
     for (const std::unique_ptr<Directory>& each : host.directories) {
       each == host.directories.back() ? start(*each) : stop(*each);
     }

@@ -2,6 +2,8 @@
 // Each scenario runs on a new cluster. Codes such as V37 refer to docs/internals/invariants.md.
 #pragma once
 
+#include <cstdint>
+
 #include "core/random.hpp"
 #include "sim/run/cluster.hpp"
 
@@ -15,10 +17,15 @@ void run_some(World& world);
 /// (invariant V37), and that changes which leave a healthy majority are accepted (V38).
 void change_members(Cluster& cluster, core::Random& random);
 
-/// Adds hosts to an empty world, and then replaces their disks, moves groups and reuses group ids.
+/// Which nodes a program waits for between the erasure of a group and the reuse of its id. All but
+/// the first are mistakes, which the tests plant.
+enum class Barrier : std::uint8_t { all_nodes, running_nodes, none };
+
+/// Adds hosts to an empty world, and then replaces their disks, and moves and deletes groups.
 /// Checks that elections stay safe (invariants E1, E2), replicas apply the same commands (C5), only
-/// removed replicas stop (O5), and membership changes finish (V4).
-void replace_directories(World& world, core::Random& random);
+/// removed replicas stop (O5), deleted groups stay deleted (O6), and membership changes finish
+/// (V4).
+void replace_directories(World& world, core::Random& random, Barrier barrier = Barrier::all_nodes);
 
 /// Creates the cluster, then forces snapshot transfers and moves members. Checks that a lagging
 /// follower catches up (invariant V39) and that a new voter can replace the old ones (V40).

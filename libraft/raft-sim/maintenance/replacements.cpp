@@ -1,5 +1,5 @@
-// Simulates an operator who replaces disks and hosts, moves groups between hosts and reuses group
-// ids, in any order that the manual allows.
+// Simulates an operator who replaces disks and hosts, moves groups between hosts, and deletes
+// groups and creates them anew, in any order that the manual allows.
 #include <algorithm>
 #include <chrono>
 #include <deque>
@@ -37,7 +37,8 @@ void add_member(Directory& asker, GroupId group, Member member) {
 /// Chooses the hosts that each group should run on, and changes the memberships to match.
 class Replacer {
  public:
-  Replacer(World& world, core::Random& random) : world_(world), random_(random) {}
+  Replacer(World& world, core::Random& random, Barrier barrier)
+      : world_(world), random_(random), barrier_(barrier) {}
 
   void run() {
     for (std::uint64_t count = one_of<std::uint64_t>(random_, {1, 2, 2, 2, 3, 3});
@@ -50,10 +51,12 @@ class Replacer {
 
     for (int left = 3; left > 0 && !fleet_.has_failed(); --left) {
       for (Shard& shard : shards_) transfer(shard);
+      if (chance(random_, 30)) recreate(any_shard());
       chance(random_, 70) ? replace() : move(any_shard());
       fleet_.aim_faults(nullptr);
       for (Shard& shard : shards_) settle(shard);
     }
+    await_orders();
   }
 
  private:
@@ -75,20 +78,22 @@ class Replacer {
     Founding founding;
     for (const NodeId id : hosts)
       founding.initial_members.push_back({id, fleet_.directory(id).node.address});
-    for (const NodeId id : hosts)
-      fleet_.start_group(fleet_.directory(id), *shard.lineage, founding);
     const auto have_begun = [&] {
       for (const NodeId id : hosts) {
         Directory& own = fleet_.directory(id);
-        // The bootstrap fails while any of the hosts runs an old data directory that still has the
-        // group. A failed group does not retry by itself. So once the faults are over, restart each
-        // host on which the group has failed.
+        // A program creates the new group once it has dropped the old one.
+        if (own.has_obeyed() && !own.replicas.contains(group)) {
+          fleet_.start_group(own, *shard.lineage, founding);
+        }
+        // The bootstrap may fail while a host runs an old data directory. A failed group does not
+        // retry by itself. So once the faults are over, restart each host on which it has failed.
         const replica::HostedGroup* const hosted = own.node.hosted(group);
         if (hosted != nullptr && hosted->failure() && fleet_.is_calm()) fleet_.restart(own);
       }
       return std::ranges::all_of(hosts, [&](NodeId id) {
-        const replica::Replica* const replica = fleet_.directory(id).working(group);
-        return replica != nullptr && replica->core().was_named();
+        Directory& own = fleet_.directory(id);
+        const replica::Replica* const replica = own.working(group);
+        return replica != nullptr && own.has(*shard.lineage) && replica->core().was_named();
       });
     };
     require(waits_for(have_begun), "O3", shard, "is not bootstrapped");
@@ -134,11 +139,11 @@ class Replacer {
   }
 
   /// Interferes during or after the replacement of host `id`. May bootstrap a group by mistake,
-  /// reuse a group id, or start the host from an old data directory.
+  /// delete a group, or start the host from an old data directory.
   void meddle(NodeId id) {
     Shard& shard = any_shard();
     if (chance(random_, 40)) bootstrap_by_mistake(shard, id);
-    if (shard.group() != GroupId{} && chance(random_, 40)) reuse_id(shard);
+    if (chance(random_, 30)) recreate(shard);
     if (!chance(random_, 40)) return;
     fleet_.bring_back_old_directory(id);
     if (chance(random_, 70)) waits_for([&] { return fleet_.is_calm(); });
@@ -163,17 +168,38 @@ class Replacer {
     fleet_.erase(id, shard.group());
   }
 
-  void reuse_id(Shard& shard) {
+  /// Ends the shard's group during faults, and creates another in its place. Usually the program
+  /// deletes the group and takes a new id. It may instead erase it and use the id again, but only
+  /// if it can wait for every directory that has the group.
+  void recreate(Shard& shard) {
     const std::vector<NodeId> hosts = some_hosts();
-    if (!waits_for([&] { return fleet_.is_calm(); }) || hosts.size() < 3) return;
+    if (shard.group() == GroupId{} || hosts.size() < 3) return;
+    Lineage& old = *shard.lineage;
+    propose(old);
+    strike_some(old);
+    const bool is_careless = barrier_ != Barrier::all_nodes;
+    if (!is_careless && (fleet_.is_on_old_directory(old) || chance(random_, 60))) {
+      note(world_, {}, "a group is deleted");
+      fleet_.delete_everywhere(old);
+      return bootstrap(shard, GroupId{lineages_.size()}, hosts);
+    }
     note(world_, {}, "a group's id is used again");
-    shard.lineage->is_rightful = false;
-    for (const NodeId id : fleet_.ids()) fleet_.erase(id, shard.group());
-    bootstrap(shard, shard.group(), hosts);
+    fleet_.erase_everywhere(old, barrier_ == Barrier::running_nodes);
+    if (barrier_ != Barrier::none) await_orders();
+    bootstrap(shard, old.group, hosts);
+  }
+
+  void strike_some(const Lineage& lineage) {
+    const auto any_id = [this] { return one_of(random_, fleet_.ids()); };
+    if (chance(random_, 50)) fleet_.take_down(any_id());
+    if (chance(random_, 30)) fleet_.isolate(any_id());
+    if (chance(random_, 50)) fleet_.bring_back_old_directory(fleet_.eager());
+    if (chance(random_, 30)) fleet_.aim_faults(&lineage);
   }
 
   /// Moves a replica by adding one host to the group and removing another. Sometimes aborts the
   /// move: it then erases the new replica's data before removing that replica from the membership.
+  /// Or the group ends in the middle of the move.
   void move(Shard& shard) {
     if (chance(random_, 50)) fleet_.aim_faults(shard.lineage);
     std::vector<NodeId> others = fleet_.ids();
@@ -190,9 +216,13 @@ class Replacer {
       draw_way(shard);
       for (std::uint64_t left = random_.between(1, 8); left > 0; --left, fleet_.step())
         take_step(shard);
-      fleet_.erase(to, shard.group());
-      shard.hosts.erase(to);
-      note(world_, to, "a move is given up");
+      if (chance(random_, 40)) {
+        recreate(shard);
+      } else {
+        fleet_.erase(to, shard.group());
+        shard.hosts.erase(to);
+        note(world_, to, "a move is given up");
+      }
     }
     reconcile(shard);
   }
@@ -214,8 +244,15 @@ class Replacer {
     reconcile(shard);
     write(shard);
     for (const NodeId id : fleet_.ids()) {
-      if (!shard.hosts.contains(id)) fleet_.erase(id, shard.group());
+      if (!shard.hosts.contains(id) && fleet_.directory(id).has(*shard.lineage)) {
+        fleet_.erase(id, shard.group());
+      }
     }
+  }
+
+  void await_orders() {
+    if (waits_for([&] { return fleet_.has_obeyed(); })) return;
+    world_.violated({}, "O6", "a node does not finish the end of a group");
   }
 
   /// Takes one step towards the wanted membership. Returns true if nothing is left to do.
@@ -287,10 +324,11 @@ class Replacer {
         shard.group());
   }
 
-  void propose(const Lineage& lineage) {
+  void propose(Lineage& lineage) {
     Directory* const leader = fleet_.leader(lineage);
     if (leader == nullptr) return;
     const Command command{{}, 0, "command " + std::to_string(++commands_)};
+    lineage.proposed.insert(command.bytes);
     leader->node.run(
         [command](replica::Host&, replica::HostedGroup& group) {
           group.replica()->propose(command, replica::never, [](const Result<Applied>&) {});
@@ -351,6 +389,7 @@ class Replacer {
 
   World& world_;
   core::Random& random_;
+  const Barrier barrier_;
   std::deque<Lineage> lineages_;
   Fleet fleet_{world_, random_};
   std::deque<Shard> shards_;
@@ -359,6 +398,8 @@ class Replacer {
 
 }  // namespace
 
-void replace_directories(World& world, core::Random& random) { Replacer(world, random).run(); }
+void replace_directories(World& world, core::Random& random, Barrier barrier) {
+  Replacer(world, random, barrier).run();
+}
 
 }  // namespace raft::sim::maintenance

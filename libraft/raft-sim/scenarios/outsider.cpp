@@ -162,12 +162,12 @@ class Outsider::Life final : private Loop, private LogWatch, private replica::Ho
     draining_.insert(groups_.extract(group));
   }
 
-  Result<void> erase(GroupId group) {
+  Result<void> remove(GroupId group, Removal removal) {
     std::erase_if(draining_, [](const auto& item) {
       return item.second->hosted().phase() == replica::HostedGroup::Phase::closed;
     });
     if (draining_.contains(group)) return Errc::busy;
-    return replica::erase_group(group, node_.disk.engine(), node_.disk.files(), keeper_);
+    return removal(group, node_.disk.engine(), node_.disk.files(), keeper_);
   }
 
   void after(Duration delay, Events::Function function) override {
@@ -202,8 +202,8 @@ class Outsider::Life final : private Loop, private LogWatch, private replica::Ho
   Transport& transport() override { return transport_; }
   void wake() override { is_woken_ = true; }
   bool stores(GroupId asked) override {
-    const auto stored = replica::stored_groups(node_.disk.engine(), *keeper_.identity());
-    return stored && std::ranges::binary_search(*stored, asked);
+    const Result<bool> stored = replica::is_stored(asked, node_.disk.engine(), *keeper_.identity());
+    return stored && *stored;
   }
   void opened(GroupId) override {}
   void leader_changed(GroupId, NodeId, Term) override {}
@@ -274,12 +274,23 @@ void Outsider::run(const std::function<void(replica::Host&, replica::HostedGroup
   });
 }
 
-Result<void> Outsider::erase(GroupId group) {
-  if (life_) return life_->erase(group);
+Result<void> Outsider::erase(GroupId group) { return remove(group, replica::erase_group); }
+
+Result<void> Outsider::delete_group(GroupId group) { return remove(group, replica::delete_group); }
+
+Result<void> Outsider::remove(GroupId group, Removal removal) {
+  if (life_) return life_->remove(group, removal);
   Result<storage::IdentityFile> identity = disk.open_directory(id, instance_);
   if (!identity) return identity.error();
   Keeper keeper(*std::move(identity));
-  return replica::erase_group(group, disk.engine(), disk.files(), keeper);
+  return removal(group, disk.engine(), disk.files(), keeper);
+}
+
+bool Outsider::stores(GroupId group) {
+  const auto identity = storage::read_identity(disk.root());
+  if (!identity || !*identity) return false;
+  const auto stored = replica::stored_groups(disk.engine(), **identity);
+  return stored && std::ranges::binary_search(*stored, group);
 }
 
 replica::Host& Outsider::host() { return life_->host(); }

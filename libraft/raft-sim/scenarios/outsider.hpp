@@ -48,6 +48,10 @@ class Outsider {
            GroupId group = {});
   /// Erases a stopped group. Fails with `busy` while the group still has jobs under way.
   Result<void> erase(GroupId group = {});
+  /// The same for a deletion.
+  Result<void> delete_group(GroupId group);
+  /// Whether Node::stored_groups() would list the group.
+  bool stores(GroupId group);
 
   bool is_up() const { return life_ != nullptr; }
   /// The process must be up.
@@ -73,6 +77,10 @@ class Outsider {
  private:
   class Keeper;
   class Life;
+  using Removal = Result<void> (*)(GroupId, storage::KvEngine&, storage::FileSystem&,
+                                   replica::IdentityKeeper&);
+
+  Result<void> remove(GroupId group, Removal removal);
 
   World& world_;
   const InstanceId instance_;
