@@ -1,5 +1,6 @@
 raft_test(control_test
   SOURCES metrics_test.cpp report_test.cpp request_test.cpp restore_test.cpp socket_test.cpp
+    stopped_groups_test.cpp
   USES libraft::raft)
 target_include_directories(control_test PRIVATE ${PROJECT_SOURCE_DIR}/libraft/src)
 
