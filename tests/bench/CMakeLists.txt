@@ -6,3 +6,6 @@ target_link_libraries(cache-bench PRIVATE kvserver_store libraft::rocksdb libraf
 
 add_executable(raft-bench EXCLUDE_FROM_ALL raft_bench.cpp)
 target_link_libraries(raft-bench PRIVATE libraft::raft Boost::program_options libraft_flags)
+
+add_executable(deleted-groups-bench EXCLUDE_FROM_ALL deleted_groups.cpp)
+target_link_libraries(deleted-groups-bench PRIVATE libraft::raft libraft_flags)
