@@ -5,6 +5,7 @@
 
 #include "core/core.hpp"
 #include "core/random.hpp"
+#include "replica/hand_group.hpp"
 #include "replica/hand_ports.hpp"
 #include "storage/keys.hpp"
 #include "storage/snapshot_files.hpp"
@@ -60,6 +61,10 @@ struct ErasingNode final : IdentityKeeper {
     REQUIRE(disk.engine().write(batch, true));
   }
   Result<void> erase() { return erase_group(erased_group, disk.engine(), disk.files(), *this); }
+  Result<void> delete_it() {
+    return delete_group(erased_group, disk.engine(), disk.files(), *this);
+  }
+  std::vector<GroupId> listed() { return stored_groups(disk.engine(), *identity()).value(); }
   void start() {
     core::Options options;
     options.id = erased_node;
@@ -253,6 +258,86 @@ TEST_CASE("a power cut leaves a group whole or erased, and the others whole",
           std::vector<GroupId>{{1}, {3}});
   }
   CHECK(outcomes.size() == 2);
+}
+
+// Would catch a crash that leaves an erased group whose id is not refused, or a deleted one that a
+// program starts again because it is listed.
+TEST_CASE("a power cut leaves a group whole or deleted", "[replica][erasure][crash]") {
+  core::Random random(GENERATE(1U, 2U, 3U, 4U));
+  std::set<bool> outcomes;
+  for (std::uint64_t cut = 0; cut < 15; ++cut) {
+    INFO("cut after " << cut << " changes");
+    ErasingNode node;
+    REQUIRE(node.change_identity([](auto& own) { own.joining[erased_group] = {"a"}; }));
+    node.disk.faults().power_off_after(cut);
+    const bool is_confirmed = node.delete_it().has_value();
+    node.disk.faults().power_off();
+    node.disk.power_on(random);
+    node.open_identity();
+
+    const bool is_deleted = storage::is_deleted(node.disk.engine(), erased_group);
+    outcomes.insert(is_deleted);
+    CHECK((is_deleted || !is_confirmed));
+    CHECK((is_confirmed || cut < 14));
+    CHECK(node.log.recover().value().last == Index{is_deleted ? 0U : 2U});
+    CHECK(node.listed().size() == (is_deleted ? 2U : 3U));
+    CHECK(is_stored(erased_group, node.disk.engine(), *node.identity()).value() == !is_deleted);
+
+    REQUIRE(node.file->begin_life(node.disk.engine()));
+    REQUIRE(finish_erasures(node.disk.engine(), node.disk.files(), *node.identity()));
+    CHECK(node.identity()->joining.empty() == is_deleted);
+    CHECK(node.disk.files().list().value().size() == (is_deleted ? 2U : 3U));
+  }
+  CHECK(outcomes.size() == 2);
+}
+
+TEST_CASE("a deletion needs no vote, and outlasts an erasure", "[replica][erasure]") {
+  ErasingNode node;
+  SECTION("a sound replica") {}
+  SECTION("a lost vote") { node.disk.engine().rot(storage::hard_state_key(erased_group), 100); }
+  SECTION("damaged entries") {
+    node.disk.engine().rot(storage::entry_key(erased_group, Index{1}), 100);
+  }
+  SECTION("an erased replica") { REQUIRE(node.erase()); }
+  REQUIRE(node.delete_it());
+  REQUIRE(node.erase());
+  CHECK(storage::is_deleted(node.disk.engine(), erased_group));
+  CHECK(node.listed() == std::vector<GroupId>{{1}, {3}});
+
+  // This is how a release that knows no deletion treats the tombstone.
+  node.start();
+  CHECK_FALSE(node.votes_for(2, 900, {Term{899}, Index{1'000'000}}));
+}
+
+// The old leader was filling the replica when both were erased, and its append is still on its way.
+TEST_CASE("a late append does not fill an erased replica that waits for a bootstrap",
+          "[replica][erasure]") {
+  const bool waits_for_bootstrap = GENERATE(false, true);
+  test::HandGroup group(3);
+  const NodeId leader = group.leader();
+  const NodeId id = group.follower();
+  const Term term = group.replica(id).core().term();
+  test::HandNode& node = group.node(id);
+  const std::vector<EntryPtr> entries = node.storage.store.read(Index{1}, Index{2}, 4096).value();
+  storage::KvBatch batch;
+  REQUIRE(node.storage.store.stage_erasure(batch));
+  REQUIRE(node.disk.engine().write(batch, true));
+
+  test::NoWitness witness;
+  GroupOptions options;
+  options.founding = waits_for_bootstrap ? bootstrap_with({{1, "n1:1"}, {2, "n2:1"}, {3, "n3:1"}})
+                                         : wait_to_be_added();
+  group.isolate(id);
+  for (int life = 0; life < 2; ++life) {
+    group.restart(id, options,
+                  std::make_unique<test::VolatileRegister>(witness, test::MachineTraits{false, 0}));
+    group.settle();
+    CHECK(group.replica(id).core().term() == (waits_for_bootstrap ? term.next() : term));
+  }
+  group.replica(id).receive(Message{leader, id, term, AppendRequest{{}, {}, entries}});
+  group.settle();
+  // A replica that waits to be added again takes the append, and so costs its group no election.
+  CHECK(group.replica(id).core().log().last_index() == Index{waits_for_bootstrap ? 0U : 2U});
 }
 
 }  // namespace raft::replica::erasure_cases

@@ -57,10 +57,11 @@ struct Logs {
   Result<RecoveredLog> recover(GroupId group) const {
     return storage::LogStore(*engine, group).recover();
   }
-  Result<void> erase(GroupId group) const {
+  Result<void> erase(GroupId group, bool is_final = false) const {
     Keeper keeper;
     const auto snapshots = value_of(storage::PosixFiles::open(folder / "snapshots"));
-    return replica::erase_group(group, *engine, *snapshots, keeper);
+    return (is_final ? replica::delete_group : replica::erase_group)(group, *engine, *snapshots,
+                                                                     keeper);
   }
 
   TemporaryFolder folder;
@@ -71,6 +72,7 @@ struct Logs {
 }  // namespace
 
 TEST_CASE("a group with a damaged blob file is erased and begins again", "[storage][rocks][rot]") {
+  const bool is_final = GENERATE(false, true);
   Logs logs(2'000);
   SECTION("a flipped bit") {
     logs.flip_bit_in(".blob");
@@ -88,14 +90,16 @@ TEST_CASE("a group with a damaged blob file is erased and begins again", "[stora
     logs.flip_bit_in(".blob");
     CHECK(logs.recover(damaged));
   }
-  check_done(logs.erase(damaged));
+  check_done(logs.erase(damaged, is_final));
   for (int life = 0; life < 2; ++life) {
     CHECK(value_of(storage::find_groups(*logs.engine)) == std::vector{sound});
     const RecoveredLog erased = value_of(logs.recover(damaged));
     CHECK(erased.last == Index{});
     CHECK(erased.hard_state.vote == NodeId{2});
+    CHECK(erased.hard_state.erased.is_final() == is_final);
     logs.reopen();
   }
+  if (is_final) return;
   logs.fill(damaged, 2'000, 5);
   CHECK(value_of(logs.recover(damaged)).last == Index{5});
   CHECK(value_of(logs.recover(sound)).last == Index{1});

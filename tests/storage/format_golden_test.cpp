@@ -67,6 +67,17 @@ TEST_CASE("the tombstone of an erased group is as documented", "[storage][format
         "00000000000400000000000000070000000000000000000000000000000000000000000000");
 }
 
+TEST_CASE("the final tombstone of a deleted group is as documented", "[storage][format]") {
+  sim::Disk disk;
+  storage::KvBatch batch;
+  check_done(storage::LogStore(disk.engine(), group).stage_deletion(batch));
+  check_done(disk.engine().write(batch, true));
+  CHECK(util::hexadecimal(value_of(disk.engine().get(storage::hard_state_key(group))).value()) ==
+        "85329728020100000000000000000000000000000000000000000000000000000000000000010000"
+        "0000000000ffffffffffffff3f010000000000000000000000000000000000000000000000");
+  CHECK(storage::is_deleted(disk.engine(), group));
+}
+
 TEST_CASE("the identity file is as documented", "[storage][format][DU-18]") {
   sim::Disk disk;
   check_done(storage::write_identity(
