@@ -1,154 +1,126 @@
 // A sharded key-value store: shards ID ADDRESS_OF_1 ADDRESS_OF_2 ...
-// Each shard is a group. Group 0 runs on all nodes and says where each shard belongs. Commands:
-// place SHARD NODE... (adds or moves it), drop SHARD, put SHARD KEY VALUE, get SHARD KEY, groups.
-#include <algorithm>
+// Each shard is a group. Group 0 runs on all nodes, and is the catalogue that says where each shard
+// belongs. Type these commands into any node:
+//
+//   place SHARD NODE...    creates the shard on these nodes, or moves it there
+//   drop SHARD             deletes the shard and its data
+//   put SHARD KEY VALUE    a node that does not serve the shard answers "ask NODE..."
+//   get SHARD KEY          the same
+//   groups                 counts the shards that this node stores
 #include <boost/asio/use_future.hpp>
 #include <cstdlib>
 #include <iostream>
 #include <libraft/raft.hpp>
-#include <mutex>
-#include <set>
 #include <sstream>
-#include <thread>
+
+#include "shards_machines.hpp"
+#include "shards_placement.hpp"
+
+namespace {
+
 using boost::asio::use_future;
-using namespace std::chrono_literals;
 
-struct Map final : raft::MemoryMachine {
-  std::string apply(const raft::AppliedEntry& entry) override {  // "KEY VALUE" sets, "KEY" erases.
-    const std::size_t gap = entry.command.find(' ');
-    const std::string key(entry.command.substr(0, gap));
-    items.erase(key);
-    if (gap != std::string::npos) items[key] = entry.command.substr(gap + 1);
-    return std::to_string(entry.index.value);
-  }
-  std::string save() const override {
-    std::ostringstream lines;
-    for (const auto& [key, value] : items) lines << key << ' ' << value << '\n';
-    return lines.str();
-  }
-  void load(const std::string& saved) override {
-    std::istringstream lines(saved);
-    items.clear();
-    for (std::string key; std::getline(lines, key, ' ');) std::getline(lines, items[key]);
-  }
-  std::string at(const std::string& key) const { return items.contains(key) ? items.at(key) : ""; }
-  std::map<std::string, std::string> items;
-};
+constexpr std::chrono::seconds deadline{10};
 
-struct Place {  // Parses "GROUP NODE...".
-  explicit Place(const std::string& text) {
-    std::istringstream in(text);
-    in >> group.value;
-    for (raft::NodeId id; in >> id.value;) nodes.insert(id);
-  }
-  raft::GroupId group;
-  std::set<raft::NodeId> nodes;
-};
-
-struct Store {
-  explicit Store(const raft::ServerOptions& options) : server(options, places) {
-    for (const auto& [id, at] : options.members) all_nodes.insert({id}), joining.join.push_back(at);
-    std::erase(joining.join, options.members.at(options.id));
-    for (const raft::GroupId id : node.stored_groups().value()) start(id, {});
+class Store {
+ public:
+  Store(const raft::ServerOptions& options, raft::LogWriter& log)
+      : server_(options, catalogue_), placement_(server_, catalogue_, maps_, log) {
+    for (const auto& [id, address] : options.members) all_nodes_.insert(std::to_string(id));
   }
 
-  void start(raft::GroupId id, const raft::Founding& how) {
-    if (!node.group(id)) node.start_group({.group = id, .founding = how}, shards[id]).value();
-  }
-
-  // Moves each shard a step towards the nodes that `places` lists. Safe to repeat after a crash.
-  void follow_places() {
-    std::map<raft::GroupId, std::set<raft::NodeId>> wanted;
-    for (const auto& [name, text] : server.read([&] { return places.items; })) {
-      const Place place(text);
-      wanted[place.group] = place.nodes;
-      if (place.nodes.contains(node.identity().id)) start(place.group, joining);
-    }
-    for (const raft::GroupId id : node.groups()) {
-      if (id == server.group().id()) continue;
-      const raft::Status status = node.group(id)->status();
-      if (!wanted.contains(id) || status.is_removed) {
-        node.async_stop_group(id, 1s, use_future).get();
-        node.erase_group(id).value();
-        shards.erase(id);
-      } else if (status.role == raft::RoleNow::leader) {  // Remove old voters after adding the new.
-        raft::MembershipChange change;
-        std::set<raft::NodeId> missing = wanted[id];
-        for (const raft::NodeId voter : status.membership.membership->voters()) {
-          if (missing.erase(voter) == 0) change.remove.push_back(voter);
-        }
-        if (!missing.empty() || change.remove.empty()) continue;
-        node.group(id)->async_change_membership(change, use_future).get();
-      }
-    }
-  }
-
+  /// One thread at a time.
   std::string answer(const std::string& line) {
     std::istringstream in(line);
-    std::string verb, name, rest;
-    std::getline(in >> verb >> name >> std::ws, rest);
-    const std::string text = server.read([&] { return places.at(name); });
-    raft::GroupId id = Place(text).group;
-    if (verb == "groups") return std::to_string(node.stored_groups().value().size() - 1);
-    if (verb == "place") {
-      const std::set<raft::NodeId> on = Place("0 " + rest).nodes;
-      if (on.empty() || !std::ranges::includes(all_nodes, on)) return "no such nodes";
-      if (text.empty()) {  // New shard: an empty command's log index gives a unique group id.
-        id.value = std::stoull(server.execute(""));
-        start(id, {.bootstrap = true});
-      }
-      return server.execute(name + ' ' + to_string(id) + ' ' + rest), "ok";
+    std::string verb;
+    std::string name;
+    std::string rest;
+    in >> verb >> name >> std::ws;
+    std::getline(in, rest);
+    if (verb == "groups") return std::to_string(node_.stored_groups().value().size() - 1);
+    if (verb == "place") return place(name, rest);
+    if (verb == "drop") return server_.execute("drop " + name);
+    if (verb != "put" && verb != "get") return "no such command";
+    if (rest.empty()) return "the key is missing";
+
+    const std::optional<Shard> shard = server_.read([&] { return catalogue_.find(name); });
+    if (!shard) return "no such shard";
+    raft::Group* const group = group_to_serve(*shard);
+    if (group == nullptr) return "ask" + list_of(shard->wanted);
+    return verb == "put" ? put(*group, rest) : get(*group, rest);
+  }
+
+ private:
+  std::string place(const std::string& name, const std::string& list) {
+    if (list.empty()) return "no such nodes";
+    std::istringstream words(list);
+    for (std::string word; words >> word;) {
+      if (!all_nodes_.contains(word)) return "no such nodes";
     }
-    if (text.empty()) return "no such shard";
-    if (verb == "drop") return server.execute(name), "ok";
-    raft::Group* const group = node.group(id);
-    if (!group || !group->status().is_member) return "ask" + text.substr(text.find(' '));
-    if (verb == "get") {
-      const auto find = [&rest, &shard = shards.at(id)] { return "= " + shard.at(rest); };
-      return group->async_read(raft::ReadLevel::linearizable, 3s, find, use_future).get();
-    }
-    if (verb != "put") return "no such command";
-    const raft::Session session = sessions.take();  // Allows a retry if the leader changes.
-    group->async_propose(rest, {session, 3s}, use_future).get();
-    sessions.give_back(session);
+    // If the shard is new, this node is its founder, because it is known to be up.
+    server_.execute("place " + name + ' ' + to_string(node_.identity().id) + ' ' + list);
+    placement_.follow_catalogue();
     return "ok";
   }
 
-  Map places;
-  std::map<raft::GroupId, Map> shards;  // Declared before `server`, to outlive it.
-  raft::Server server;
-  raft::Node& node = server.node();
-  std::set<raft::NodeId> all_nodes;
-  raft::Founding joining;
-  raft::SessionPool sessions;
+  /// Returns null on a node that the shard is leaving, since a removal ends pending requests.
+  raft::Group* group_to_serve(const Shard& shard) const {
+    if (shard.founder || !shard.wanted.contains(node_.identity().id)) return nullptr;
+    raft::Group* const group = node_.group(shard.group);
+    return group != nullptr && group->status().is_member ? group : nullptr;
+  }
+
+  /// The session lets libraft send the command again if the leader changes.
+  std::string put(raft::Group& group, const std::string& command) {
+    raft::SessionPool& pool = sessions_[group.id()];
+    const raft::Session session = pool.take();
+    raft::Applied applied = group.async_propose(command, {session, deadline}, use_future).get();
+    pool.give_back(session);
+    return std::move(applied.reply);
+  }
+
+  std::string get(raft::Group& group, const std::string& key) {
+    const Map& map = placement_.map_of(group.id());
+    const auto find = [&] { return "= " + map.get(key); };
+    return group.async_read(raft::ReadLevel::linearizable, deadline, find, use_future).get();
+  }
+
+  Catalogue catalogue_;
+  Maps maps_;  ///< The machines are declared before the server, to outlive it.
+  raft::Server server_;
+  raft::Node& node_ = server_.node();
+  Placement placement_;
+  std::set<std::string> all_nodes_;
+  std::map<raft::GroupId, raft::SessionPool> sessions_;  ///< A session belongs to one group.
 };
 
-int main(int argc, char** argv) try {
-  raft::ServerOptions options{.id = std::stoul(argc > 1 ? argv[1] : "0")};
+raft::ServerOptions options_from(int argc, char** argv, const raft::LogWriter& log) {
+  if (argc < 3) throw std::runtime_error("usage: shards ID ADDRESS_OF_1 ADDRESS_OF_2 ...");
+  raft::ServerOptions options{.id = std::strtoull(argv[1], nullptr, 10)};
   options.data_dir = "node-" + std::to_string(options.id);
-  for (int id = 1; id + 1 < argc; ++id) options.members[static_cast<unsigned>(id)] = argv[id + 1];
+  for (int at = 2; at < argc; ++at) options.members.emplace(options.members.size() + 1, argv[at]);
   options.control_socket = true;
-  options.node.on_failure = [](raft::GroupId group, const raft::Error& error) {
+  options.node.log = log.sink();
+  options.node.on_failure = [&log](raft::GroupId group, const raft::Error& error) {
     const bool has_moved_away = group != raft::GroupId{0} && error.code == raft::Errc::removed;
-    if (!has_moved_away) std::_Exit(1);
+    if (has_moved_away) return;
+    log.flush();
+    std::_Exit(1);
   };
-  Store store(options);
-  std::mutex mutex;
-  const auto locked = [&](const auto& work) -> std::string {
-    try {
-      const std::lock_guard lock(mutex);
-      return work();
-    } catch (const std::exception& error) {
-      return std::string("error: ") + error.what();
-    }
-  };
-  const std::jthread follower([&](const std::stop_token& end) {
-    for (; !end.stop_requested(); std::this_thread::sleep_for(100ms)) {
-      std::cerr << locked([&] { return store.follow_places(), ""; });
-    }
-  });
+  return options;
+}
+
+}  // namespace
+
+int main(int argc, char** argv) try {
+  raft::LogWriter log(raft::LogFormat::text, {});
+  Store store(options_from(argc, argv, log), log);
   for (std::string line; std::getline(std::cin, line);) {
-    std::cout << locked([&] { return store.answer(line); }) << std::endl;
+    try {
+      std::cout << store.answer(line) << std::endl;
+    } catch (const std::exception& error) {
+      std::cout << "error: " << error.what() << std::endl;
+    }
   }
 } catch (const std::exception& error) {
   std::cerr << error.what() << '\n';

@@ -28,7 +28,8 @@ target_compile_options(shards PRIVATE ${test_options})
 add_dependencies(raft_tests shards)
 find_program(python python3 REQUIRED)
 raft_register(shards_example
-  COMMAND ${python} -B ${CMAKE_CURRENT_SOURCE_DIR}/shards_example.py $<TARGET_FILE:shards>)
+  COMMAND ${python} -B ${CMAKE_CURRENT_SOURCE_DIR}/shards_example.py $<TARGET_FILE:shards>
+    $<TARGET_FILE:libraft_raftctl>)
 
 add_executable(change_feed EXCLUDE_FROM_ALL ${PROJECT_SOURCE_DIR}/libraft/examples/change_feed.cpp)
 target_link_libraries(change_feed PRIVATE libraft::raft libraft_flags)
