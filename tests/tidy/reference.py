@@ -30,7 +30,7 @@ def calls_of(header: str) -> Iterator[tuple[Call, str]]:
         elif not re.match(r"\s*(template|LIBRAFT_\w+$)", line):
             line = line.replace("[[nodiscard]] ", "")
             named = re.match(indent + r"(?:\w[^(=]*[ *&])?(\w+)\(", line)
-            if named and is_public and "delete" not in line and not line.startswith("  explicit"):
+            if named and is_public and "= delete" not in line and not line.startswith("  explicit"):
                 yield (section, named[1]), comment
             comment = ""
 
