@@ -60,6 +60,13 @@ def count_of(requests, replies):
     return count
 
 
+def no_request_fails_on_a_healthy_cluster(nodes):
+    for node in nodes:
+        replies = node.ask(*[f"add {node.name} 1 {HOUR}", f"get {node.name}"] * 100)
+        wanted = [str(count) for count in range(1, 101) for _ in range(2)]
+        expect(replies == wanted, f"{node} answers {replies}")
+
+
 def survives_the_leader(nodes, key):
     leader, *followers = leader_first(nodes)
     keys = [f"{key}{number}" for number in (1, 2)]
@@ -116,6 +123,7 @@ def main(program, folder):
     expect(replies == ["5", "error: too long", "error: unknown request", "error: bad arguments",
                        "error: unknown request"], f"bad requests get {replies}")
     wait_for(nodes, lambda: follower.ask("get brief") == ["none"], "expiry when idle", PATIENCE)
+    no_request_fails_on_a_healthy_cluster(nodes)
     for key in "abc":
         survives_the_leader(nodes, key)
     closes_at_an_unknown_outcome(nodes)

@@ -1,6 +1,7 @@
 #!/usr/bin/env -S python3 -B
 """service.py PROGRAM: runs the ledger example on real processes, through every flag and request."""
 import json
+import re
 import shutil
 import signal
 import ssl
@@ -15,6 +16,7 @@ from rig.process import Console, scratch
 from rig.tls import tls_flags
 
 PATIENCE = 120
+OUT_OF_TIME = re.compile("^error: .*(until the deadline|did not end in time|may or may not have)")
 DEPOSIT = 'deposit {"account":"ann","cents":500}'
 FREEZE = 'freeze {"account":"ann","seconds":3600}'
 
@@ -37,7 +39,9 @@ class Node(Console):
     def answer(self, line):
         """Repeats a request for which a busy machine has left the cluster too little time."""
         answers = []
-        wait_for(line, lambda: answers.append(self.ask(line)) or answers[-1][:6] != "error:")
+        wait_for(line, lambda: answers.append(self.ask(line)) or
+                 not OUT_OF_TIME.match(answers[-1]))
+        expect(not answers[-1].startswith("error: "), f"'{line}' gets {answers[-1]}")
         return answers[-1]
 
     def command(self, text):
@@ -122,6 +126,8 @@ def main(program, folder):
         node.terminate()
         node.begin(members, f"--priority={priority}")
     wait_for("node 2 leads", lambda: two.metrics()["ledger_is_leader"])
+    for node in (one, two):
+        wait_for("the version rises", lambda: node.metrics()["ledger_version"] == 2)
     expect(one.command(FREEZE)[1] == "done", "the upgraded cluster lacks the new command")
     expect(two.command('transfer {"from":"ann","to":"bob","cents":1}')[1] == "frozen", "thawed")
     expect(two.command('close {"account":"ann"}')[1] == "not_empty", "the old rule holds")

@@ -2,6 +2,7 @@
 #include <iostream>
 #include <libraft/test_cluster.hpp>
 #include <random>
+#include <stdexcept>
 
 #include "machine.hpp"
 
@@ -23,6 +24,9 @@ int main() try {
       }
     }
     cluster.stop_faults();
+    // Replicas that refuse every command would agree too.
+    const std::string reply = cluster.node({1}).execute("add last 5 700");
+    if (reply != "5") throw std::runtime_error("a healthy cluster replies " + reply);
     cluster.await_agreement();
     cluster.finish();
   }

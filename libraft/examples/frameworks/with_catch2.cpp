@@ -9,8 +9,9 @@ using namespace std::chrono_literals;
 TEST_CASE("a node's task counts until the node loses its power") {
   raft::sim::TestCluster cluster({.machine = [] { return std::make_unique<Counter>(); }},
                                  GENERATE(1U, 2U, 3U));
+  int count = 1;
   cluster.spawn({1}, [&](raft::sim::Task& task) {
-    for (int count = 1;; ++count) {
+    for (;; ++count) {
       const std::string reply = task.server().execute("up");
       INFO(cluster.story());
       CHECK(reply == std::to_string(count));
@@ -19,6 +20,7 @@ TEST_CASE("a node's task counts until the node loses its power") {
   cluster.run_for(100ms);
   cluster.cut_power();
   cluster.await_tasks();
+  CHECK(count > 1);
   CHECK_THROWS_AS(cluster.await_leader(5s), raft::sim::WaitTimeout);
   cluster.finish();
 }
