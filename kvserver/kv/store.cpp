@@ -6,6 +6,7 @@
 #include <utility>
 #include <vector>
 
+#include "kvserver/kv/eviction_order.hpp"
 #include "kvserver/kv/features.hpp"
 #include "kvserver/kv/heap.hpp"
 
@@ -343,7 +344,11 @@ Result<std::size_t> Store::keys_to_erase(BytesView prefix) const {
 }
 
 // From the latest deadline down, since keys leave at the other end and a disk would have to step
-// over their tombstones. Values are read only if the keys alone are not enough.
+// over their tombstones. The deadline record of a queued key holds the item's size. Other keys
+// count as empty at first, and their values are read only if the sum is not enough.
+//
+// Each write of an evictable key renews that size. The size can be stale only in the key's last
+// minute (see Machine::move_deadline()), where the scan ends.
 Result<std::uint64_t> Store::evictable_bytes(std::uint64_t enough, const Command& command) const {
   const State known = state();
   // Keys that are due go first, and they are not counted here.
@@ -351,14 +356,19 @@ Result<std::uint64_t> Store::evictable_bytes(std::uint64_t enough, const Command
   const std::uint64_t protected_until = known.time + nanoseconds({protected_time});
   std::uint64_t bytes = 0;
   std::vector<Bytes> records;
-  const auto scanned = map_->scan({deadline_prefix, {}, true}, [&](BytesView record, BytesView) {
+  const auto count = [&](BytesView record, BytesView place) {
     const Deadline deadline = read_deadline(record);
     if (nanoseconds(deadline.at) <= protected_until) return false;
     if (std::ranges::find(command, deadline.key, &Operation::key) != command.end()) return true;
-    set_data_key(deadline.key, records.emplace_back());
-    bytes += State::cost_of(deadline.key, 0, true);
+    if (const std::uint64_t cost = EvictionOrder::cost_in(place); cost != 0) {
+      bytes += cost;
+    } else {
+      set_data_key(deadline.key, records.emplace_back());
+      bytes += State::cost_of(deadline.key, 0, true);
+    }
     return bytes < enough;
-  });
+  };
+  const auto scanned = map_->scan({deadline_prefix, {}, true}, count);
   if (!scanned) return scanned.error();
   if (bytes >= enough) return bytes;
   const auto read = map_->get(records, [&](BytesView, BytesView item) {
