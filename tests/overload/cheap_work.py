@@ -192,14 +192,18 @@ def fresh_values_are_copied_elsewhere(cluster: Cluster) -> None:
     expect(share < 0.75, "the main thread copies the values")
 
 
-def move_into_tables(node: Node) -> None:
-    write(node, numbered("filler", 32), BINARY)
+def move_into_tables(cluster: Cluster) -> None:
+    """A restart flushes the memtable, whatever its size."""
+    node = cluster.leader()
+    node.stop()
+    node.start()
+    cluster.wait_ready()
 
 
 def a_large_value_is_read_once(cluster: Cluster) -> None:
     node, keys = cluster.leader(), numbered("large", 10)
     write(node, keys, BINARY)
-    move_into_tables(node)
+    move_into_tables(cluster)
     before = sum(of_threads(node, "io", 1).values())
     for key in keys:
         expect(node.ask("GET", f"/v1/kv/{key}?timeout=3m").body == BINARY, "a read fails")
@@ -212,9 +216,7 @@ def a_page_is_read_once(cluster: Cluster) -> None:
     node, size = cluster.leader(), 10_000
     for at, key in enumerate(numbered("page", 250)):
         put(node, key, BINARY[4000 * at:][:size])
-    node.stop()  # The start moves the keys into a file.
-    node.start()
-    cluster.wait_ready()
+    move_into_tables(cluster)
     for query, keys in (("limit=30", 30), ("keys=true", 250), ("keys=true&limit=30", 30),
                         ("count=true", 250), ("delimiter=/&limit=30", 30),
                         ("reverse=true&limit=30", 30)):
@@ -232,7 +234,7 @@ def a_small_read_passes_large_ones(cluster: Cluster) -> None:
     write(node, numbered("cold", 40), BINARY[:8000])
     for key in keys:
         put(node, key, 4 * BINARY)
-    move_into_tables(node)
+    move_into_tables(cluster)
     herd = [unchanged(keys[number % len(keys)]) for number in range(large_reads)]
     (before,) = answered_before(node, herd, [request("GET", "/v1/kv/cold/20?")])
     print(f"of {large_reads} large reads, {before} are answered before the small one")

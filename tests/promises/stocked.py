@@ -5,7 +5,7 @@ from api import batch, new_key
 from rig.checks import expect
 
 SMALL_FLAGS = ["--snapshot-log-bytes=128KiB", "--election-timeout=200ms"]
-LARGE_FLAGS = ["--max-value=4MiB"]
+LARGE_FLAGS = ["--max-value=4MiB", "--snapshot-log-bytes=8MiB"]  # Eight flushes fill one table.
 VALUE_BYTES = 24 << 10  # Small enough for a scan to step into the next table without a seek.
 TABLES_MERGED = 8
 FULL_TABLE = 64 << 20  # Where RocksDB ends a table and begins the next one of the level.
