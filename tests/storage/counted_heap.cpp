@@ -13,6 +13,7 @@ namespace {
 std::atomic<std::ptrdiff_t> allocated_bytes{0};
 std::atomic<std::ptrdiff_t> peak_bytes{0};
 thread_local std::size_t allocations_left = SIZE_MAX;
+thread_local std::ptrdiff_t freed_bytes = 0;
 
 std::ptrdiff_t size_of(void* memory) {
   return memory == nullptr ? 0 : static_cast<std::ptrdiff_t>(malloc_usable_size(memory));
@@ -40,6 +41,7 @@ void* operator new(std::size_t size) {
 
 void operator delete(void* memory) noexcept {
   allocated_bytes.fetch_sub(size_of(memory), std::memory_order_relaxed);
+  freed_bytes += size_of(memory);
   std::free(memory);
 }
 
@@ -54,6 +56,12 @@ std::ptrdiff_t peak_heap_bytes_of(const std::function<void()>& work) {
   peak_bytes = before;
   work();
   return peak_bytes - before;
+}
+
+std::ptrdiff_t freed_bytes_of(const std::function<void()>& work) {
+  const std::ptrdiff_t before = freed_bytes;
+  work();
+  return freed_bytes - before;
 }
 
 bool succeeds_with(std::size_t allocations, const std::function<void()>& work) {

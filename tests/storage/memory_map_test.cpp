@@ -11,6 +11,7 @@
 
 #include "counted_heap.hpp"
 #include "random.hpp"
+#include "support/wait_until.hpp"
 
 namespace raft::memory_map_cases {
 namespace {
@@ -468,6 +469,72 @@ TEST_CASE("a view costs only what is written, and frees that as it is read", "[s
   CHECK(after_one < 5000);
   CHECK(after_all > 5000 * 200);
   CHECK(near_end < after_all / 8);
+}
+
+// --- a single copy ---
+
+constexpr std::ptrdiff_t filled_bytes = 2000 * 200;
+
+std::unique_ptr<OrderedMap> filled_single_copy_map(Model& model) {
+  auto map = make_single_copy_memory_map();
+  for (std::uint64_t i = 0; i < 2000; ++i) model[numbered(i)] = Bytes(200, 'a');
+  for (const auto& [key, value] : model) put(*map, key, value);
+  return map;
+}
+
+bool is_busy(OrderedMap& map) {
+  const auto visit = [](BytesView, BytesView) { return true; };
+  const auto says_busy = [](const auto& result) { return !result && result.code() == Errc::busy; };
+  const std::array keys{numbered(0)};
+  return says_busy(map.get(keys, visit)) && says_busy(map.get_cached(keys, visit)) &&
+         says_busy(map.scan({}, visit)) && says_busy(map.view()->next(visit));
+}
+
+// Would catch an empty or partial map that passes for the content.
+TEST_CASE("a single-copy map is freed first, and is busy until a replacement has finished",
+          "[storage][map]") {
+  Model model;
+  const auto map = filled_single_copy_map(model);
+  const std::ptrdiff_t before = heap_bytes();
+  auto replacement = map->replace();
+  CHECK(before - heap_bytes() > filled_bytes);
+  REQUIRE(replacement->add(numbered(0), "abandoned"));
+  CHECK(is_busy(*map));
+  replacement.reset();
+  CHECK(is_busy(*map));
+  replacement = map->replace();
+  REQUIRE(replacement->add("key", "new"));
+  REQUIRE(replacement->finish({}, {}));
+  replacement.reset();
+  CHECK(holds(*map, {{"key", "new"}}));
+}
+
+TEST_CASE("a view of a single-copy map keeps its content during a replacement", "[storage][map]") {
+  Model model;
+  const auto map = filled_single_copy_map(model);
+  Reading reading(*map, model);
+  reading.read(500);
+  const auto replacement = map->replace();
+  CHECK(reading.is_rest_right());
+}
+
+// Would catch a reader that is left with the last reference, and stalls its event loop.
+TEST_CASE("a read that a single-copy replacement overtakes sees all, and frees nothing",
+          "[storage][map][threads]") {
+  Model model;
+  const auto map = filled_single_copy_map(model);
+  std::future<void> replacing;
+  std::size_t seen = 0;
+  const auto visit = [&](BytesView, BytesView) {
+    if (seen++ != 0) return true;
+    replacing = std::async(std::launch::async, [&] { map->replace().reset(); });
+    test_support::wait_until([&] { return !map->get({}, {}); });
+    return true;
+  };
+  const std::ptrdiff_t freed = freed_bytes_of([&] { map->scan({}, visit).value(); });
+  replacing.get();
+  CHECK(seen == model.size());
+  CHECK(freed < filled_bytes / 10);
 }
 
 }  // namespace

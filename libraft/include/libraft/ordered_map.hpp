@@ -53,7 +53,7 @@ class OrderedMap {
   };
 
   /// New content that is built beside the present one and then takes its place. Destroyed without
-  /// finish(): nothing has happened.
+  /// finish(): nothing has happened. For the exception, see make_single_copy_memory_map().
   class Replacement {
    public:
     virtual ~Replacement() = default;
@@ -119,6 +119,15 @@ class OrderedMap {
 /// Reads belong to the writer's thread; a replacement may be built and finished on another one
 /// meanwhile. No call fails.
 std::unique_ptr<OrderedMap> make_memory_map();
+
+/// As make_memory_map(), but a restore needs memory for only one copy of the content: replace()
+/// first frees the present content, except what open views still hold. From then on get(), scan()
+/// and new views fail with `busy`, until a replacement has finished. So a failed restore leaves the
+/// map unreadable. A function of Group::async_read() never runs during a restore.
+///
+/// replace() waits for running calls of get() and scan(), so that its own thread does the freeing.
+/// Their visitors must therefore neither call it nor wait for it.
+std::unique_ptr<OrderedMap> make_single_copy_memory_map();
 
 /// A map that survives restarts, for a DurableStateMachine. The calls below have the contracts of
 /// its methods of the same names. Changes are staged: readers, captures and the disk see them with

@@ -1,4 +1,5 @@
 // The ordered map in memory: the public interface over the B+ tree of btree/.
+#include <cstddef>
 #include <memory>
 #include <optional>
 
@@ -19,51 +20,107 @@ std::optional<Bytes> end_of_prefix(BytesView prefix) {
   return end;
 }
 
+void visit_range(const btree::Page& root, const OrderedMap::Range& range,
+                 const OrderedMap::Visitor& visit) {
+  if (!range.before.empty()) {
+    const std::optional<BytesView> value = btree::lookup(root, range.before);
+    if (value && !visit(range.before, *value)) return;
+  }
+  const OrderedMap::Visitor within_prefix = [&](BytesView key, BytesView value) {
+    return key.starts_with(range.prefix) && visit(key, value);
+  };
+  if (range.descending) {
+    const auto end = range.after ? Bytes(*range.after) : end_of_prefix(range.prefix);
+    btree::descend(root, end, within_prefix);
+  } else {
+    const Bytes begin = range.after ? Bytes(*range.after) + '\0' : Bytes(range.prefix);
+    btree::ascend(root, begin, within_prefix);
+  }
+}
+
+// The view of a map whose content is discarded. An empty view would pass for a valid snapshot.
+class BusyView final : public OrderedMap::View {
+ public:
+  Result<bool> next(const OrderedMap::Visitor&) override { return Errc::busy; }
+};
+
+/// When a replacement frees the content that it replaces.
+enum class Freeing { before_loading, after_loading };
+
 class MemoryMap final : public OrderedMap {
  public:
+  explicit MemoryMap(Freeing freeing) : freeing_(freeing) {}
+
   void expect(std::span<const Bytes> keys) override { btree::prefetch(*tree_.root(), keys); }
   std::optional<BytesView> find(BytesView key) override { return tree_.find(key); }
   void select(BytesView key) override { tree_.find(key); }
   void put(BytesView value) override { tree_.put(value); }
   void erase() override { tree_.erase(); }
-  void walk(const Range& range, const Visitor& visit) override { scan(range, visit).value(); }
 
-  std::unique_ptr<View> view() override { return std::make_unique<btree::View>(tree_.root()); }
-  std::unique_ptr<Replacement> replace() override { return std::make_unique<NewTree>(*this); }
+  // walk(), get() and scan() hold a reference to the root page, because `visit` may write to the
+  // map. While the root is shared, a write copies pages instead of changing those being read.
 
-  // get() and scan() hold a reference to the root page, because `visit` may write to the map. While
-  // the root is shared, a write copies pages instead of changing those being read.
+  void walk(const Range& range, const Visitor& visit) override {
+    const Reader reader(*this);
+    if (reader.root()) visit_range(*reader.root(), range, visit);
+  }
 
   Result<void> get(std::span<const Bytes> keys, const Visitor& visit) const override {
-    const btree::PagePtr root = present_root();
-    btree::prefetch(*root, keys);
+    const Reader reader(*this);
+    if (!reader.root()) return Errc::busy;
+    btree::prefetch(*reader.root(), keys);
     for (const Bytes& key : keys) {
-      const std::optional<BytesView> value = btree::lookup(*root, key);
+      const std::optional<BytesView> value = btree::lookup(*reader.root(), key);
       if (value && !visit(key, *value)) break;
     }
     return {};
   }
 
   Result<void> scan(const Range& range, const Visitor& visit) const override {
-    const btree::PagePtr root = present_root();
-    if (!range.before.empty()) {
-      const std::optional<BytesView> value = btree::lookup(*root, range.before);
-      if (value && !visit(range.before, *value)) return {};
-    }
-    const Visitor within_prefix = [&](BytesView key, BytesView value) {
-      return key.starts_with(range.prefix) && visit(key, value);
-    };
-    if (range.descending) {
-      const auto end = range.after ? Bytes(*range.after) : end_of_prefix(range.prefix);
-      btree::descend(*root, end, within_prefix);
-    } else {
-      const Bytes begin = range.after ? Bytes(*range.after) + '\0' : Bytes(range.prefix);
-      btree::ascend(*root, begin, within_prefix);
-    }
+    const Reader reader(*this);
+    if (!reader.root()) return Errc::busy;
+    visit_range(*reader.root(), range, visit);
     return {};
   }
 
+  std::unique_ptr<View> view() override {
+    const Reader reader(*this);
+    if (!reader.root()) return std::make_unique<BusyView>();
+    return std::make_unique<btree::View>(reader.root());
+  }
+
+  std::unique_ptr<Replacement> replace() override {
+    if (freeing_ == Freeing::before_loading) discard();
+    return std::make_unique<NewTree>(*this);
+  }
+
  private:
+  /// One running read. It keeps the content alive, and discard() waits for its end.
+  class Reader {
+   public:
+    explicit Reader(const MemoryMap& map) : map_(map) {
+      const util::MutexLock lock(map_.mutex_);
+      if (map_.is_discarded_) return;
+      root_ = map_.tree_.root();
+      ++map_.readers_;
+    }
+    ~Reader() {
+      if (!root_) return;
+      root_.reset();
+      const util::MutexLock lock(map_.mutex_);
+      if (--map_.readers_ == 0) map_.readers_left_.notify();
+    }
+    Reader(const Reader&) = delete;
+    Reader& operator=(const Reader&) = delete;
+
+    /// Null if the content is discarded.
+    const btree::PagePtr& root() const { return root_; }
+
+   private:
+    const MemoryMap& map_;
+    btree::PagePtr root_;
+  };
+
   class NewTree final : public Replacement {
    public:
     explicit NewTree(MemoryMap& map) : map_(map) {}
@@ -75,8 +132,9 @@ class MemoryMap final : public OrderedMap {
     }
 
     Result<void> finish(Index, std::span<const MetaRecord>) override {
-      const util::MutexLock lock(map_.replacing_);
+      const util::MutexLock lock(map_.mutex_);
       tree_.swap(map_.tree_);
+      map_.is_discarded_ = false;
       return {};
     }
 
@@ -85,19 +143,34 @@ class MemoryMap final : public OrderedMap {
     btree::Tree tree_;  // After finish(), holds the map's old content until this object is freed.
   };
 
-  btree::PagePtr present_root() const {
-    const util::MutexLock lock(replacing_);
-    return tree_.root();
+  // Frees the content on this thread. Without the wait, a reader on an event loop could hold the
+  // last reference, and would stall that loop for seconds.
+  void discard() {
+    btree::Tree former;  // Declared first, so that it is freed after the mutex is released.
+    const util::MutexLock lock(mutex_);
+    former.swap(tree_);
+    is_discarded_ = true;
+    while (readers_ != 0) readers_left_.wait(mutex_);
   }
 
+  const Freeing freeing_;
   btree::Tree tree_;
-  // Protects the root pointer of `tree_`. Replacement::finish() may swap the root on another thread
+  // Also protects the root pointer of `tree_`, which a replacement may swap on another thread
   // during a read.
-  mutable util::Mutex replacing_;
+  mutable util::Mutex mutex_;
+  bool is_discarded_ RAFT_GUARDED_BY(mutex_) = false;  // From discard() until the next finish().
+  mutable std::size_t readers_ RAFT_GUARDED_BY(mutex_) = 0;
+  mutable util::Condition readers_left_;
 };
 
 }  // namespace
 
-std::unique_ptr<OrderedMap> make_memory_map() { return std::make_unique<MemoryMap>(); }
+std::unique_ptr<OrderedMap> make_memory_map() {
+  return std::make_unique<MemoryMap>(Freeing::after_loading);
+}
+
+std::unique_ptr<OrderedMap> make_single_copy_memory_map() {
+  return std::make_unique<MemoryMap>(Freeing::before_loading);
+}
 
 }  // namespace raft
