@@ -18,8 +18,15 @@ class BackupStream final : public BodyStream, public std::enable_shared_from_thi
  public:
   BackupStream(Cache& cache, Backup backup)
       : executor_(cache.backend().executor()),
-        workers_(cache.scheduler().workers()),
+        scheduler_(cache.scheduler().weak_from_this()),
         backup_(std::move(backup)) {}
+
+  // An unfinished backup may be the last owner of gigabytes: the values that were overwritten since
+  // it began, or all keys that a snapshot has replaced. Freeing them would stall the executor.
+  ~BackupStream() override {
+    const auto scheduler = scheduler_.lock();
+    if (scheduler) asio::post(scheduler->workers(), [unread = std::move(backup_.bytes)] {});
+  }
 
   void start(std::function<void()> wake) override {
     wake_ = std::move(wake);
@@ -41,7 +48,8 @@ class BackupStream final : public BodyStream, public std::enable_shared_from_thi
 
  private:
   void fetch() {
-    asio::post(workers_, [executor = executor_, backup = backup_.bytes, weak = weak_from_this()] {
+    asio::thread_pool& workers = scheduler_.lock()->workers();
+    asio::post(workers, [executor = executor_, backup = backup_.bytes, weak = weak_from_this()] {
       asio::post(executor, [weak, part = backup->read(part_bytes)] {
         const auto self = weak.lock();
         if (!self) return;
@@ -52,8 +60,8 @@ class BackupStream final : public BodyStream, public std::enable_shared_from_thi
   }
 
   const asio::any_io_executor executor_;
-  asio::thread_pool& workers_;
-  const Backup backup_;
+  const std::weak_ptr<Scheduler> scheduler_;  // At shutdown, a connection may outlive it.
+  Backup backup_;
   std::function<void()> wake_;
   std::optional<Result<Bytes>> part_;  // Absent while it is read.
 };

@@ -2,8 +2,10 @@
 #include <atomic>
 #include <catch2/catch.hpp>
 #include <chrono>
+#include <thread>
 
 #include "http/server_fixture.hpp"
+#include "http/service_fixture.hpp"
 #include "support/wait_until.hpp"
 
 namespace http_test::backup_cases {
@@ -46,6 +48,18 @@ class Hanging final : public raft::SnapshotReader {
   Disk& disk_;
 };
 
+/// Has no end, and notes the thread that destroys it.
+class Endless final : public raft::SnapshotReader {
+ public:
+  explicit Endless(std::atomic<std::thread::id>& destroyer) : destroyer_(destroyer) {}
+  ~Endless() override { destroyer_ = std::this_thread::get_id(); }
+
+  raft::Result<raft::Bytes> read(std::size_t max) override { return raft::Bytes(max, 'x'); }
+
+ private:
+  std::atomic<std::thread::id>& destroyer_;
+};
+
 }  // namespace
 
 // Catches a backup that ends like a whole one where the disk failed in its middle.
@@ -75,6 +89,16 @@ TEST_CASE("a client may leave in the middle of a backup", "[http][backup]") {
     CHECK(client.ask(get("/v1/snapshot")).status == 200);
   }
   CHECK(f.run_until([&] { return f.counters.connections_open == 0; }));
+}
+
+// Catches a loop that is silent while it frees the gigabytes that only a backup still holds.
+TEST_CASE("an abandoned backup is freed on a worker", "[http][backup]") {
+  std::atomic<std::thread::id> destroyer;
+  Fixture f;
+  f.backend.backup = std::make_unique<Endless>(destroyer);
+  CHECK(f.serve(Method::get, "/v1/snapshot").stream != nullptr);
+  REQUIRE(run_until(f.context, [&] { return destroyer.load() != std::thread::id(); }));
+  CHECK(destroyer.load() != std::this_thread::get_id());
 }
 
 // Catches a loop that waits for a disk as soon as a client leaves: no heartbeat is answered then.
