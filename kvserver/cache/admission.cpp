@@ -82,13 +82,15 @@ bool Cache::is_admitted_at_once(BytesView command, const Shape& shape, const Sta
 // - Refuses an evictable key that would not fit even after evicting other keys. If stored, the key
 //   would itself be evicted as soon as the next log entry is applied.
 // - Delays the write if this node's unapplied writes may have filled the store.
+// While the store loads a snapshot, the write is admitted if the state machine enforces the limit.
+// Otherwise it waits for the load.
 Cache::Awaitable<> Cache::admit(Access& access, BytesView command, const Shape& shape) {
   const Command decoded = decode_command(command).value();
   State state;
   Room room;
   std::uint64_t wanted = 0;
   std::uint64_t growth = 0;
-  const Look look = [&](const Store& store) -> raft::Result<void> {
+  const auto measure = [&](const Store& store) -> raft::Result<void> {
     room = {0, 0, store.pinned_growth(), Access::Clock::now() + room_lifetime};
     state = store.state();
     const auto added = growth_in(store, decoded);
@@ -99,6 +101,13 @@ Cache::Awaitable<> Cache::admit(Access& access, BytesView command, const Shape& 
     if (!bytes) return bytes.error();
     room.bytes = *bytes;
     room.limit = state.limit;
+    return {};
+  };
+  const Look look = [&](const Store& store) -> raft::Result<void> {
+    raft::Result<void> measured = measure(store);
+    const bool is_loading = !measured && measured.code() == raft::Errc::busy;
+    if (!is_loading || !cluster_has(Feature::refused_growth)) return measured;
+    growth = 0;
     return {};
   };
   // Measure the available space until the write can be admitted or refused. The first pass uses a

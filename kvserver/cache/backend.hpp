@@ -68,6 +68,9 @@ class Backend {
   virtual Task<raft::Applied> propose(Bytes command, raft::ProposeOptions options) = 0;
   /// Waits until the store satisfies the consistency `level`, and then calls `look`. For an
   /// in-memory store, `look` runs on executor(). Otherwise it runs on a thread that may block.
+  ///
+  /// An in-memory store is `busy` while it loads a snapshot. If `look` returns that error, it is
+  /// called again after the load. Without `look`, this call waits for a load that has begun.
   virtual boost::asio::awaitable<void> read(raft::ReadLevel level, raft::Duration deadline,
                                             Look look) = 0;
   /// Returns a reader for a backup file, taken at consistency level `level`. Calls to the reader

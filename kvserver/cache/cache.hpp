@@ -261,6 +261,7 @@ class Cache {
   void refuse_if_cut_off() const;
   void refuse_if_overdue(LogTime expires) const;
 
+  bool cluster_has(Feature feature) const;
   Awaitable<Replies> propose(Access& access, Bytes command, Shape shape,
                              std::span<const Index> any_of);
   Awaitable<> choose_condition(Access& access, Bytes& command, const Shape& shape,

@@ -23,6 +23,7 @@ using boost::system::error_code;
 
 constexpr auto position_age_max = std::chrono::milliseconds(5);
 constexpr auto backlog_age = std::chrono::milliseconds(10);
+constexpr auto failed_load_pause = std::chrono::milliseconds(100);
 constexpr auto as_results = asio::as_tuple(asio::deferred);
 constexpr Attempt a_read{.is_write = false};
 
@@ -94,12 +95,32 @@ asio::awaitable<void> GroupBackend::read(raft::ReadLevel level, raft::Duration d
     error = raft::Errc::healing;
   }
   raft::Result<void> looked = result_of(error);
-  if (!error && look && store_.machine().may_block()) {
-    looked = co_await look_elsewhere(look, until);
-  } else if (!error && look) {
-    looked = look(store_);
+  if (store_.machine().may_block()) {
+    if (looked && look) looked = co_await look_elsewhere(look, until);
+  } else {
+    while (looked) {
+      looked = look ? look(store_) : store_.check_loaded();
+      if (looked || looked.code() != raft::Errc::busy) break;
+      looked = co_await wait_for_load(until);
+    }
   }
   if (!looked) throw Refusal(looked.error(), a_read);
+}
+
+// Waits until the store may have loaded its snapshot. libraft runs no read function during a
+// restore, and fails the read if the group fails or stops. A stale read needs no leader for that.
+Backend::Task<> GroupBackend::wait_for_load(Clock::time_point until) {
+  const raft::Duration left = until - Clock::now();
+  if (left <= raft::Duration{0}) co_return raft::Errc::timed_out;
+  const auto nothing = [] { return true; };
+  const auto [error, has_run] =
+      co_await group_->async_read(raft::ReadLevel::stale, left, nothing, as_results);
+  if (error != raft::Errc::storage_full) co_return result_of(error);
+  // The load ran out of file descriptors. libraft repeats it, and refuses read functions until
+  // then.
+  asio::steady_timer pause(executor_, std::min(until, Clock::now() + failed_load_pause));
+  co_await pause.async_wait(as_results);
+  co_return raft::Result<void>();
 }
 
 struct GroupBackend::Pending {

@@ -47,6 +47,7 @@ class GroupBackend final : public Backend {
   struct Pending;
 
   boost::asio::awaitable<raft::Duration> wait_for_group(raft::Duration limit);
+  Task<> wait_for_load(Clock::time_point until);
   boost::asio::awaitable<raft::Result<void>> look_elsewhere(const Look& look,
                                                             Clock::time_point until);
   std::shared_ptr<Pending> next_look();

@@ -172,8 +172,8 @@ raft::Result<void> look_up(const Store& store, Lookup& lookup, Glance& glance) {
   return {};
 }
 
-// Returns whether the read succeeded. False means that it must be retried with disk access or more
-// memory. Throws on any other error.
+// Returns whether the read succeeded. False means that it must be retried with disk access, with
+// more memory, or after the store has loaded a snapshot. Throws on any other error.
 bool has_succeeded(const raft::Result<void>& looked) {
   if (looked || looked.code() == raft::Errc::busy) return looked.has_value();
   throw Refusal(looked.error(), {.is_write = false});
@@ -195,7 +195,7 @@ Cache::Awaitable<> Cache::get(Lookup& lookup, Job& job) {
   return read_key(lookup, job, level_for(lookup.access), Purpose::reply);
 }
 
-// Tries `read` inline on the executor. Returns false if the read needs disk access or more memory.
+// Tries `read` inline on the executor. Returns false if it must be retried; see has_succeeded().
 // Returns false without trying if the budget for inline reads, `glanced_bytes_max`, is used up.
 template <class Reader>
 bool Cache::glance_at(Glance& glance, const Reader& read) {
@@ -247,8 +247,8 @@ Cache::Awaitable<> Cache::finish_read(Access& access, Job& job, Glance glance, b
   }
 }
 
-// Retries `read` on a thread that may block on disk. If the values exceed `glance.bytes_max`, only
-// their size is determined.
+// Retries `read` where it may wait for the disk, or for the load of a snapshot. If the values
+// exceed `glance.bytes_max`, only their size is determined.
 Cache::Awaitable<> Cache::read_from_disk(Access& access, Job& job, Glance& glance, bool is_long,
                                          const Read& read) {
   glance.may_block = true;
@@ -413,9 +413,8 @@ Cache::Awaitable<> Cache::mark_read_keys() {
 Cache::Awaitable<Listing> Cache::list(Access& access, Job& job, const Range& range,
                                       Listing::Shown shown, std::size_t limit,
                                       BytesView delimiter) {
-  if (level_for(access) != raft::ReadLevel::stale) {
-    co_await backend_.read(access.level, access.time_left(), {});
-  }
+  // A stale list waits here too, so that it holds no reservation while the store loads a snapshot.
+  co_await backend_.read(level_for(access), access.time_left(), {});
   Listing listing;
   PageCost allowed{Job::small_bytes, Job::small_bytes};
   PageCost cost;
@@ -481,7 +480,8 @@ Cache::Awaitable<> Cache::reserve_replies(Access& access, Job& job, const Comman
   const Read measure = [&](const Store& store, Glance& glance) -> raft::Result<void> {
     const auto items = store.get(keys, &glance);
     if (items || glance.needed) return {};
-    if (items.code() == raft::Errc::busy) return raft::Errc::busy;
+    // A write waits for the disk, but not for the load of a snapshot.
+    if (items.code() == raft::Errc::busy && store.machine().may_block()) return raft::Errc::busy;
     glance.needed = unknown_bytes;
     return {};
   };

@@ -75,14 +75,6 @@ std::uint64_t fingerprint_of(Command command, std::span<const Index> any_of) {
   return raft::util::Reader(hash).u64();
 }
 
-// Whether the committed cluster version supports `feature`. Checks both the store's and libraft's
-// view of that version. If true, a new command can safely use the feature: it will follow the
-// version upgrade in the log.
-bool cluster_has(Backend& backend, Feature feature) {
-  return has(backend.store().state().version, feature) ||
-         has(backend.status().version.machine, feature);
-}
-
 // Whether the command deletes keys and stores none.
 bool frees_space(const Command& command) {
   const auto erases = [](const Operation& operation) {
@@ -115,6 +107,13 @@ raft::Result<std::optional<Bytes>> value_at(const Bytes& key, Index index, const
 
 }  // namespace
 
+// Whether the committed cluster version supports `feature`. Checks both the store's and libraft's
+// view of that version. If true, a new command can safely use the feature: it will follow the
+// version upgrade in the log.
+bool Cache::cluster_has(Feature feature) const {
+  return has(store_.state().version, feature) || has(backend_.status().version.machine, feature);
+}
+
 Cache::Awaitable<Replies> Cache::write(Access& access, const Command& command,
                                        std::span<const Index> any_of) {
   Shape shape;
@@ -131,8 +130,8 @@ Cache::Awaitable<Replies> Cache::write(Access& access, const Command& command,
   }
   if (!access.session.client.empty()) {
     shape.fingerprint = fingerprint_of(command, any_of);
-    shape.sends_fingerprint = cluster_has(backend_, Feature::fingerprints);
-    if (cluster_has(backend_, Feature::new_attempts)) {
+    shape.sends_fingerprint = cluster_has(Feature::fingerprints);
+    if (cluster_has(Feature::new_attempts)) {
       shape.begun = std::max(store_.applied(), backend_.position().commit);
     }
   }
@@ -148,7 +147,7 @@ Cache::Awaitable<Replies> Cache::propose(Access& access, Bytes command, Shape sh
   // full: the node then cannot catch up, but must still forward writes.
   if (shape.fingerprint && !shape.sends_fingerprint && !backend_.status().storage_full) {
     co_await backend_.read(raft::ReadLevel::linearizable, access.time_left(), {});
-    shape.sends_fingerprint = cluster_has(backend_, Feature::fingerprints);
+    shape.sends_fingerprint = cluster_has(Feature::fingerprints);
     if (shape.sends_fingerprint) command = shape.encode(decode_command(command).value());
   }
   if (any_of.size() > 1) co_await choose_condition(access, command, shape, any_of);

@@ -147,14 +147,14 @@ class VolatileMachine final : public raft::StateMachine {
   }
   Result<void> restore(raft::SnapshotReader& snapshot) override {
     const std::lock_guard lock(restoring_);
+    // Free the old keys and return their pages first. glibc gives each thread its own heap, so the
+    // load would not reuse them.
+    map_.replace().reset();
+    trim_heap();
     auto restored = map_.restore(snapshot, {}, {}, count_records);
     return restored ? machine_.load() : restored;
   }
-  void on_restored(Index last) override {
-    machine_.note_restored(last);
-    // glibc gives each thread its own heap, so the next restore might not reuse the old map's.
-    trim_heap();
-  }
+  void on_restored(Index last) override { machine_.note_restored(last); }
   Bytes reply_to_remember(const raft::AppliedEntry& entry, BytesView reply) const override {
     return remembered_part(entry, reply);
   }
@@ -401,7 +401,7 @@ bool Store::take_state(BytesView bytes, Result<State>& known) const {
 }
 
 std::unique_ptr<Store> Store::in_memory(std::size_t history_bytes) {
-  std::unique_ptr<Store> store(new Store(raft::make_memory_map(), history_bytes));
+  std::unique_ptr<Store> store(new Store(raft::make_single_copy_memory_map(), history_bytes));
   store->face_ = std::make_unique<VolatileMachine>(store->machine_, *store->map_);
   return store;
 }

@@ -49,6 +49,9 @@ struct Glance {
 /// on RocksDB may be read on any thread, also while entries are applied: a read then sees the
 /// effects of whole runs of entries, those up to the last commit. state(), now() and changes() are
 /// for any thread.
+///
+/// A memory store frees its keys before it loads a snapshot, which happens on another thread. Until
+/// a load has succeeded, reads of keys fail with `busy`, and state() describes the former keys.
 class Store {
  public:
   /// Everything in memory; libraft makes it durable by its log and its snapshots.
@@ -67,7 +70,9 @@ class Store {
   /// For Node::start_group(). Belongs to the store, which must outlive the node.
   raft::StateMachine& machine() const { return *face_; }
 
-  /// Absent: no such key. Errors: corrupt, storage_failed; never with a memory store.
+  /// Fails with `busy` if reads of a memory store do so now. The next read may fail all the same.
+  Result<void> check_loaded() const { return map_->get({}, {}); }
+  /// Absent: no such key. Errors: corrupt and storage_failed on disk, and busy in memory.
   Result<std::optional<Item>> get(BytesView key, Glance* glance = nullptr) const;
   /// Several, in their order, as of one moment. Errors also: too_large, above `values_read_max`.
   Result<std::vector<std::optional<Item>>> get(const std::vector<Bytes>& keys,

@@ -12,6 +12,7 @@ raft_test(http_test QUICK
     https_test.cpp
     input_test.cpp
     lists_test.cpp
+    loading_test.cpp
     metrics_test.cpp
     options_test.cpp
     pipeline_test.cpp

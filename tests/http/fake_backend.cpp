@@ -87,7 +87,11 @@ asio::awaitable<void> FakeBackend::read(raft::ReadLevel level, raft::Duration de
     co_await turn();
     if (failure) throw kv::Refusal({*failure}, {.is_write = false});
   }
-  const auto looked = look ? look(*store_) : raft::Result<void>();
+  auto looked = look ? look(*store_) : raft::Result<void>();
+  while (!looked && looked.code() == raft::Errc::busy) {
+    co_await turn();
+    looked = look(*store_);
+  }
   if (!looked) throw kv::Refusal(looked.error(), {.is_write = false});
 }
 

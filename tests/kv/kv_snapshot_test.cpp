@@ -22,6 +22,20 @@ Driver make_driver(bool durable, const TemporaryFolder& folder) {
   return Driver(durable ? test::open_store(folder / "kv") : Store::in_memory());
 }
 
+// After a refused snapshot, a store on disk has its former keys, and one in memory shows none.
+void check_refused(const Store& store, const Model& before) {
+  if (store.machine().may_block()) {
+    CHECK(test::contents_of(store) == before);
+    return;
+  }
+  const auto visit = [](BytesView, const ItemView&) { return true; };
+  CHECK(test::fails_with(raft::Errc::busy, store.check_loaded()));
+  CHECK(test::fails_with(raft::Errc::busy, store.get("a")));
+  CHECK(test::fails_with(raft::Errc::busy, store.get(std::vector<Bytes>{"a", "old"})));
+  CHECK(test::fails_with(raft::Errc::busy, store.scan({}, visit)));
+  CHECK(test::fails_with(raft::Errc::busy, store.keys_to_erase("")));
+}
+
 // Would catch a format that only the engine that wrote it can read.
 TEST_CASE("a snapshot of either engine restores on either engine", "[kv][snapshot]") {
   const bool from_durable = GENERATE(false, true);
@@ -71,7 +85,7 @@ TEST_CASE("the bytes of a snapshot do not depend on the portions they are read i
 
 // Would catch a snapshot that lost its end and is taken for a smaller store; and old state that is
 // damaged by an attempt that fails.
-TEST_CASE("a snapshot that is cut off or goes on is refused and changes nothing",
+TEST_CASE("a snapshot that is cut off or goes on is refused, and no part of it shows",
           "[kv][snapshot]") {
   const TemporaryFolder folder;
   Driver driver = make_driver(GENERATE(false, true), folder);
@@ -87,7 +101,7 @@ TEST_CASE("a snapshot that is cut off or goes on is refused and changes nothing"
   }
   BytesReader longer(whole + "x");
   CHECK(test::fails_with(raft::Errc::corrupt, driver.restore(longer)));
-  CHECK(test::contents_of(driver.store()) == before);
+  check_refused(driver.store(), before);
   BytesReader good(whole, 3);
   CHECK(driver.restore(good));
   CHECK(test::contents_of(driver.store()) == small);
@@ -129,7 +143,7 @@ TEST_CASE("a snapshot with a wrong head, order or count is refused", "[kv][snaps
 }
 
 // Would catch a replica that installs a part of the keys, and counts all of them in its status.
-TEST_CASE("a snapshot with other keys than its state counts is refused and changes nothing",
+TEST_CASE("a snapshot with other keys than its state counts is refused, and no part of it shows",
           "[kv][snapshot]") {
   const TemporaryFolder folder;
   Driver driver = make_driver(GENERATE(false, true), folder);
@@ -140,7 +154,7 @@ TEST_CASE("a snapshot with other keys than its state counts is refused and chang
   state.keys = GENERATE(3u, 5u);
   BytesReader snapshot(test::stream_of(example(), state));
   CHECK(test::fails_with(raft::Errc::corrupt, driver.restore(snapshot, {5})));
-  CHECK(test::contents_of(driver.store()) == before);
+  check_refused(driver.store(), before);
 }
 
 // Would catch a backup that lacks keys and has a valid checksum.

@@ -108,9 +108,13 @@ TEST_CASE("keys are read while another thread restores", "[kv][threads]") {
     restored = driver.restore(reader).has_value();
   });
   int torn = 0;
-  while ((*driver.store().get("a")).has_value()) {
-    const Model seen = test::contents_of(driver.store());
-    torn += seen != before && seen != after;
+  for (Model seen = before; seen == before || seen.empty();) {
+    seen.clear();
+    const auto scanned = driver.store().scan({}, [&](BytesView key, const ItemView& item) {
+      return seen.emplace(key, copy(item)).second;
+    });
+    const bool is_busy = test::fails_with(raft::Errc::busy, scanned) && seen.empty();
+    torn += !is_busy && seen != before && seen != after;
   }
   worker.join();
   REQUIRE(restored);

@@ -173,7 +173,10 @@ TEST_CASE("repacking changes no record, and waits for captures and restores", "[
   } probe(store);
   CHECK_FALSE(store.machine().restore(probe));
   CHECK_FALSE(probe.moved);
-  CHECK(store.repack(cursor));
+  CHECK(store.repack(cursor) == 0);
+  test::BytesReader whole(snapshot);
+  REQUIRE(store.machine().restore(whole));
+  CHECK(store.repack(cursor) > 0);
   CHECK_FALSE(Bounded(true, 0).driver.store().repack(cursor));
 }
 

@@ -5,10 +5,10 @@
 // while the file `die` lies there, with a number N in it, the process kills itself in place of its
 // N-th sync; while the file `mute` lies there the name server does not answer; while the file
 // `small` or `tiny` lies there the node's disk seems to have a fixed size, and with `quota` it has
-// a limit that does not show; `free`, `small-store` and `store-quota` are explained below. To kill
-// a process proves nothing about syncs, because the kernel keeps what was written; this shows
-// whether anything is acknowledged before its sync is done, and what a start finds between any two
-// steps of the one before.
+// a limit that does not show; `free`, `small-store`, `store-quota` and `hold-snapshot` are
+// explained below. To kill a process proves nothing about syncs, because the kernel keeps what was
+// written; this shows whether anything is acknowledged before its sync is done, and what a start
+// finds between any two steps of the one before.
 #include <dlfcn.h>
 #include <fcntl.h>
 #include <netdb.h>
@@ -168,6 +168,18 @@ int space_through(const char* function, const char* path, Space* space) {
   return result;
 }
 
+// While the file `hold-snapshot` has the number N, no read of a complete snapshot file from byte N
+// on ends. The file `held-N` then tells that a read is waiting.
+void hold_snapshot(int file, off_t offset) {
+  for (off_t first = 0; std::ifstream(path_of("hold-snapshot")) >> first && offset >= first;) {
+    std::error_code gone;
+    const auto path = std::filesystem::read_symlink("/proc/self/fd/" + std::to_string(file), gone);
+    if (path.extension() != ".snap") break;
+    const std::ofstream held(path_of("held-") + std::to_string(first));
+    usleep(5000);
+  }
+}
+
 }  // namespace
 
 extern "C" int statvfs(const char* path, struct statvfs* space) noexcept {
@@ -205,6 +217,14 @@ int delayed_poll(pollfd* files, nfds_t count, int timeout) {
   static const auto next = reinterpret_cast<decltype(&delayed_poll)>(dlsym(RTLD_NEXT, "poll"));
   delay_at_random(64);
   return next(files, count, timeout);
+}
+
+// The same holds for pread().
+extern "C" ssize_t held_pread(int file, void* bytes, size_t size, off_t offset) __asm__("pread");
+ssize_t held_pread(int file, void* bytes, size_t size, off_t offset) {
+  static const auto next = reinterpret_cast<decltype(&held_pread)>(dlsym(RTLD_NEXT, "pread"));
+  if (is_switched_on("hold-snapshot")) hold_snapshot(file, offset);
+  return next(file, bytes, size, offset);
 }
 
 extern "C" int fsync(int file) { return sync_through("fsync", file); }

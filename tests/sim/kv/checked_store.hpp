@@ -66,6 +66,12 @@ class CheckedStore {
     watch();
   }
 
+  /// A store in memory is in the middle of a restore.
+  void loading() {
+    const auto read = store_->get(register_key(0));
+    if (read || read.code() != raft::Errc::busy) fail("a store that loads a snapshot is not busy");
+  }
+
   /// The store has been opened or restored.
   void restored() {
     if (store_->changes().oldest() != store_->applied().next()) {

@@ -53,10 +53,28 @@ class InMemory final : public Forwarding<raft::StateMachine> {
   using Forwarding::Forwarding;
 
   Result<void> restore(raft::SnapshotReader& snapshot) override {
-    auto restored = real_.restore(snapshot);
+    Loading loading(snapshot, checked_);
+    auto restored = real_.restore(loading);
     if (restored) checked_.restored();
     return restored;
   }
+
+ private:
+  /// Has the store checked before each part of a snapshot.
+  class Loading final : public raft::SnapshotReader {
+   public:
+    Loading(SnapshotReader& snapshot, CheckedStore& checked)
+        : snapshot_(snapshot), checked_(checked) {}
+
+    Result<Bytes> read(std::size_t max) override {
+      checked_.loading();
+      return snapshot_.read(max);
+    }
+
+   private:
+    SnapshotReader& snapshot_;
+    CheckedStore& checked_;
+  };
 };
 
 class OnDisk final : public Forwarding<raft::DurableStateMachine> {
