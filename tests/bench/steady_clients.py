@@ -44,7 +44,7 @@ class Keys:
 
 
 class Clients:
-    """Writes `rate` bytes a second, and asks each serving node for /livez every 20 ms."""
+    """Writes `rate` bytes a second, if any, and asks each serving node for /livez every 20 ms."""
 
     def __init__(self, nodes: list[Node], keys: Keys, rate: float) -> None:
         self.nodes, self.keys, self.rate = nodes, keys, rate
@@ -56,7 +56,8 @@ class Clients:
     @contextlib.contextmanager
     def running(self) -> Iterator[None]:
         processes = [self.context.Process(target=self.probe, args=(node,)) for node in self.nodes]
-        processes.append(self.context.Process(target=self.write_steadily))
+        if self.rate:
+            processes.append(self.context.Process(target=self.write_steadily))
         with contextlib.ExitStack() as stack:
             for process in processes:
                 process.start()
