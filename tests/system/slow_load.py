@@ -99,6 +99,16 @@ class Scene:
         return self.clients.submit(self.follower.ask, method, patient(target), body,
                                    timeout=PATIENCE)
 
+    def expect_timeout(self, target: str) -> None:
+        with contextlib.closing(self.follower.connect()) as link:
+            link.request("GET", f"{target}&timeout=200ms")
+            reply = link.getresponse()
+            expect(reply.status >= 500, f"{target} gets {reply.status} during the load")
+            body = reply.read()
+        # Only a linearizable read can run out of time during an election.
+        is_election = "stale" not in target and b"no_leader" in body
+        expect(reply.status == 504 or is_election, f"{target} gets {body!r}")
+
     def expect_waiting(self, requests: list[Waiting]) -> None:
         def have_arrived() -> bool:
             early = [str(request.result())[:200] for request in requests if request.done()]
@@ -133,11 +143,7 @@ def reads_wait_and_see_only_the_new_data(binary: str) -> None:
                  for level in ("stale", "linearizable")}
         reads["/v1/snapshot?consistency=stale"] = b"fixed/%d" % (KEYS - 1)
         hasty = [*reads, "/v1/watch?from=1", "/v1/watch?prefix=age"]
-        for target, reply in zip(hasty, scene.clients.map(
-                lambda target: scene.follower.ask("GET", f"{target}&timeout=200ms"), hasty)):
-            # Only a linearizable read can run out of time during an election.
-            is_election = "stale" not in target and b"no_leader" in reply.body
-            expect(reply.status == 504 or is_election, f"{target} gets {str(reply)[:500]}")
+        list(scene.clients.map(scene.expect_timeout, hasty))
         waiting = {target: scene.send("GET", target) for target in reads}
         resumed = scene.send("GET", "/v1/watch?from=1")
         scene.expect_waiting([*waiting.values(), resumed])
