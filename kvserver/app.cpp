@@ -220,7 +220,7 @@ class App {
       store_ = Store::in_memory(options_.watch_history_bytes);
       return {};
     }
-    raft::DiskMapOptions options;
+    raft::DiskMapOptions options = Store::disk_options();
     options.log = log_.sink();
     auto store = Store::on_disk(data_ + "/kv", options, options_.watch_history_bytes);
     if (!store &&

@@ -406,6 +406,10 @@ std::unique_ptr<Store> Store::in_memory(std::size_t history_bytes) {
   return store;
 }
 
+// Eight flushes start a compaction, which rewrites all 256 MiB of level 1. With memtables of this
+// size, that compaction merges about as many new bytes as old ones.
+raft::DiskMapOptions Store::disk_options() { return {.write_buffer_bytes = std::size_t{32} << 20}; }
+
 Result<std::unique_ptr<Store>> Store::on_disk(const std::string& folder,
                                               const raft::DiskMapOptions& options,
                                               std::size_t history_bytes) {

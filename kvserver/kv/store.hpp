@@ -57,10 +57,12 @@ class Store {
   /// Everything in memory; libraft makes it durable by its log and its snapshots.
   static std::unique_ptr<Store> in_memory(
       std::size_t history_bytes = ChangeHistory::bytes_max_usual);
+  /// The options with which kvserver opens its map on disk.
+  static raft::DiskMapOptions disk_options();
   /// In a folder that belongs to the store and is created when missing. Errors as open_disk_map(),
   /// and newer_format.
   static Result<std::unique_ptr<Store>> on_disk(
-      const std::string& folder, const raft::DiskMapOptions& options = {},
+      const std::string& folder, const raft::DiskMapOptions& options = disk_options(),
       std::size_t history_bytes = ChangeHistory::bytes_max_usual);
 
   /// Reads all of a store on disk that is not open, and changes nothing. Returns the last entry in

@@ -180,7 +180,7 @@ TEST_CASE("the durable index rises by itself when memory is full", "[kv][rocks]"
 TEST_CASE("a flush that finds no descriptor is made up for", "[kv][rocks][O01]") {
   const TemporaryFolder folder;
   std::atomic<bool> is_short{false};
-  raft::DiskMapOptions options;
+  raft::DiskMapOptions options = Store::disk_options();
   options.log = [&](raft::LogLevel, std::string_view, std::string_view line) {
     if (line.find("Too many open files") != line.npos) is_short = true;
   };

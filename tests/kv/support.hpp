@@ -377,8 +377,8 @@ class Driver {
   raft::DurableStateMachine* durable_;
 };
 
-inline std::unique_ptr<Store> open_store(const std::string& folder,
-                                         const raft::DiskMapOptions& options = {}) {
+inline std::unique_ptr<Store> open_store(
+    const std::string& folder, const raft::DiskMapOptions& options = Store::disk_options()) {
   auto store = Store::on_disk(folder, options);
   if (!store) FAIL(store.error().detail);
   return *std::move(store);

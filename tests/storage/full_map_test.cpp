@@ -106,6 +106,15 @@ struct FilledMap {
     options.output_file_size_limit = 64 * mib;
     REQUIRE((*database)->CompactFiles(options, {database->tables().front().name}, level).ok());
   }
+  /// Overwrites keys from the whole range, and flushes them into one table of level 0.
+  void flush_a_table(std::uint64_t bytes, std::uint64_t first_key) {
+    const std::uint64_t values = bytes / (mib / 2);
+    for (std::uint64_t value = 0; value < values; ++value) {
+      map->select(std::to_string(key_count + first_key + value * (key_count / values)));
+      map->put(Bytes(mib / 2, 'y'));
+    }
+    commit();
+  }
   void erase_a_fifth() {
     for (std::uint64_t key = 0; key < key_count; key += 5) {
       map->select(std::to_string(key_count + key));
@@ -140,6 +149,17 @@ TEST_CASE("deleting keys frees space on a full disk", "[storage][rocks][shortage
   filled.check_space_returns();
   test_support::wait_until(
       [&] { return !(*filled.database)->GetOptions().disable_auto_compactions; });
+}
+
+// Would catch a step that takes all of level 0, whose size grows with the memtable's.
+TEST_CASE("deleting keys frees space on a full disk with a full level 0",
+          "[storage][rocks][shortage]") {
+  const std::uint64_t memtable_bytes = GENERATE(8 * mib, 32 * mib);  // The default, and kvserver's.
+  FilledMap filled;
+  for (std::uint64_t table = 0; table < 7; ++table) filled.flush_a_table(memtable_bytes, table);
+  filled.erase_a_fifth();
+  filled.disk->size = filled.disk->used() + 150 * mib;
+  filled.check_space_returns();
 }
 
 TEST_CASE("deleting keys frees space after a compaction has failed", "[storage][rocks][shortage]") {

@@ -279,7 +279,7 @@ rocksdb::Options make_options(const DiskMapOptions& options, const std::string& 
   // But a file that is mostly deletions is merged at once, which frees the space of their values.
   out.table_properties_collector_factories.push_back(
       rocksdb::NewCompactOnDeletionCollectorFactory(0, 0, 0.75));
-  // Clients do not wait for merging until it is some 300 MB behind.
+  // Clients do not wait for merging until it is 40 flushes behind: 320 MiB with default memtables.
   out.level0_slowdown_writes_trigger = 40;
   out.level0_stop_writes_trigger = 60;
   out.skip_stats_update_on_db_open = true;
