@@ -47,7 +47,8 @@ inline raft::sim::Subject subject(const Setup& setup = {}) {
     };
   } else {
     subject.durable_machine = [tamper](const std::string& folder) {
-      auto store = Store::on_disk(folder + "/kv", {}, CheckedStore::history_bytes);
+      auto store =
+          Store::on_disk(folder + "/kv", Store::disk_options(), CheckedStore::history_bytes);
       if (!store) throw std::runtime_error(store.error().detail);
       return std::make_unique<OnDisk>(*std::move(store), tamper());
     };
