@@ -154,7 +154,10 @@ endforeach()
 if(TARGET operated_program)
   compat_test(raftctl.9ecf749 own raftctl_surface.py
     $<TARGET_FILE:libraft_raftctl> $<TARGET_FILE:operated_program> ${CMAKE_CURRENT_BINARY_DIR}/9ecf749)
-  set_property(TEST ${test_prefix}compat.raftctl.9ecf749 PROPERTY FIXTURES_REQUIRED 9ecf749)
+  compat_test(deleted_group.9ecf749 own deleted_group.py
+    $<TARGET_FILE:operated_program> ${CMAKE_CURRENT_BINARY_DIR}/9ecf749/operated_program)
+  set_property(TEST ${test_prefix}compat.raftctl.9ecf749 ${test_prefix}compat.deleted_group.9ecf749
+    PROPERTY FIXTURES_REQUIRED 9ecf749)
 endif()
 compat_test(converts.previous stored.aa8bf2e
   converts.py previous ${server} ${CMAKE_CURRENT_BINARY_DIR}/c412ef1/kvserver)
