@@ -171,6 +171,21 @@ TEST_CASE("a healing leader hands over to an outgoing voter", "[membership]") {
   CHECK(cluster.run_until([&] { return cluster.core(n3).is_leader(); }, 2s));
 }
 
+// The successor needs the whole log, but group commit holds the last entry back until a commit.
+TEST_CASE("a healing leader hands over although an entry waits for the batch before it",
+          "[membership]") {
+  Setup setup;
+  setup.limits = {};
+  Cluster cluster(setup);
+  lead(cluster, n1);
+  afflict(cluster, n3, compacted);
+  check_refused(cluster, removing({n1, n2}), "node 3 " + compacted);
+  cluster.settle();
+  REQUIRE(cluster.propose(n1, "gathered"));
+  cluster.lose_machine(n1);
+  CHECK(cluster.run_until([&] { return cluster.core(n3).is_leader(); }, 2s));
+}
+
 TEST_CASE("on short disks only a change that would stop the deletes is refused", "[membership]") {
   Cluster cluster;
   lead(cluster, n1);

@@ -306,7 +306,10 @@ Ready Core::take_ready(Instant now) {
   now_ = std::max(now_, now);
   bool stages = true;
   if (Leader* leader = leading()) {
-    stages = leader->group_commit.release(log_.last_index(), log_.stable(), hard_.commit, now_);
+    // A healing leader must send its successor the whole log. It cannot wait for a commit first,
+    // because that may need a snapshot that it cannot send.
+    const Index committed = leader->transfer && lacks_machine() ? log_.last_index() : hard_.commit;
+    stages = leader->group_commit.release(log_.last_index(), log_.stable(), committed, now_);
     send_timeout_now_if_ready();
     begin_read_round();
     send_appends();
