@@ -300,6 +300,9 @@ TEST_CASE("a deletion needs no vote, and outlasts an erasure", "[replica][erasur
   }
   SECTION("an erased replica") { REQUIRE(node.erase()); }
   REQUIRE(node.delete_it());
+  const std::uint64_t changes = node.disk.faults().changes();
+  REQUIRE(node.delete_it());
+  CHECK(node.disk.faults().changes() == changes);  // A repetition costs no write.
   REQUIRE(node.erase());
   CHECK(storage::is_deleted(node.disk.engine(), erased_group));
   CHECK(node.listed() == std::vector<GroupId>{{1}, {3}});

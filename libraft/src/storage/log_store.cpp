@@ -327,6 +327,7 @@ Result<void> LogStore::stage_erasure(KvBatch& batch) const {
   const EntryId last = wrong ? EntryId{kept->term, Index{term_limit - 1}}
                              : EntryId{*log.term_at(log.last), log.last};
   stage_tombstone(*kept, last, batch);
+  batch.erase_range(base_key(group_), key_behind_all(group_));
   return {};
 }
 
@@ -335,7 +336,12 @@ Result<void> LogStore::stage_deletion(KvBatch& batch) const {
   if (!stored && !is_damage(stored.code())) return stored.error();
   HardState kept = stored ? *stored : HardState{};
   kept.term = std::max(kept.term, Term{1});  // Term 0 would mean that there is no tombstone.
+  // A program may repeat all its deletions at each start, and each erased range slows later reads.
+  const Result<bool> has_more = has_keys(engine_, {base_key(group_), key_behind_all(group_)});
+  const bool is_bare = has_more && !*has_more;
+  if (is_bare && kept.erased.is_final()) return {};
   stage_tombstone(kept, Erasure::final_entry, batch);
+  if (!is_bare) batch.erase_range(base_key(group_), key_behind_all(group_));
   return {};
 }
 
@@ -345,7 +351,6 @@ void LogStore::stage_tombstone(HardState kept, EntryId last, KvBatch& batch) con
   kept.erased.last = std::max(kept.erased.last, last);
   const Bytes key = hard_state_key(group_);
   batch.put(key, encode_record(key, kept));
-  batch.erase_range(base_key(group_), key_behind_all(group_));
 }
 
 void LogStore::erase_records(Records::iterator first, Records::iterator last, KvBatch& batch) {
