@@ -66,6 +66,12 @@ raft::Result<std::uint64_t> room_for(const Command& command, std::uint64_t wante
   return *evictable >= needed ? std::max(room, wanted) : room;
 }
 
+// The same from the totals alone, as if the keys with a time to live had the mean size.
+std::uint64_t likely_room(const State& state) {
+  const std::uint64_t evictable = state.keys == 0 ? 0 : state.bytes / state.keys * state.expiring;
+  return state.limit - std::min(state.limit, state.bytes - evictable);
+}
+
 }  // namespace
 
 bool Cache::is_admitted_at_once(BytesView command, const Shape& shape, const State& state) {
@@ -83,7 +89,8 @@ bool Cache::is_admitted_at_once(BytesView command, const Shape& shape, const Sta
 //   would itself be evicted as soon as the next log entry is applied.
 // - Delays the write if this node's unapplied writes may have filled the store.
 // While the store loads a snapshot, the write is admitted if the state machine enforces the limit.
-// Otherwise it waits for the load.
+// Otherwise it waits for the load. So does an evictable key that may not fit, because only this
+// function refuses such a key.
 Cache::Awaitable<> Cache::admit(Access& access, BytesView command, const Shape& shape) {
   const Command decoded = decode_command(command).value();
   State state;
@@ -107,6 +114,7 @@ Cache::Awaitable<> Cache::admit(Access& access, BytesView command, const Shape& 
     raft::Result<void> measured = measure(store);
     const bool is_loading = !measured && measured.code() == raft::Errc::busy;
     if (!is_loading || !cluster_has(Feature::refused_growth)) return measured;
+    if (shape.is_evictable && command.size() > likely_room(state)) return measured;
     growth = 0;
     return {};
   };

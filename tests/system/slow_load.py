@@ -178,6 +178,16 @@ def writes_to_a_full_cache_wait_below_version_4(binary: str) -> None:
         expect_answer(write, 201, b"", "the write")
 
 
+def a_write_that_may_not_fit_waits(binary: str) -> None:
+    """The state machine would store it, and then evict it together with all other keys."""
+    with before_the_load(binary, "--max-value=2MiB") as scene:
+        scene.load_half()
+        write = scene.send("PUT", "/v1/kv/huge?ttl=1h", 30 * VALUE)
+        scene.expect_waiting([write])
+        scene.load_rest()
+        expect_answer(write, 507, b"", "the write")
+
+
 def watchers_learn_that_they_missed_events(binary: str) -> None:
     with before_the_load(binary) as scene, contextlib.closing(scene.follower.connect()) as link:
         old = scene.follower.ask("GET", STALE_READ)
@@ -249,7 +259,8 @@ def reads_wait_while_the_load_lacks_descriptors(binary: str) -> None:
 
 
 CASES = [reads_wait_and_see_only_the_new_data, writes_are_forwarded_and_the_node_reports,
-         writes_to_a_full_cache_wait_below_version_4, watchers_learn_that_they_missed_events,
+         writes_to_a_full_cache_wait_below_version_4, a_write_that_may_not_fit_waits,
+         watchers_learn_that_they_missed_events,
          a_kill_loses_nothing, a_second_snapshot_loses_nothing,
          a_failed_load_stops_the_node_and_ends_the_reads,
          reads_wait_while_the_load_lacks_descriptors]
