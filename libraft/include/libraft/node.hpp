@@ -307,8 +307,8 @@ class Node {
   /// until the log is read and the machine restored, and calls the machine on this thread. Do not
   /// call it on the executor while other groups run. Not at the same time as the destructor.
   /// The first bootstrap of group 0 begins with the backup that `raftctl restore` has left in the
-  /// data directory, if there is one. It fails with `conflict` if that copy is unfinished, or if
-  /// GroupOptions::founding names another first state.
+  /// data directory, if there is one. It fails with `conflict` if that copy is unfinished or lies
+  /// in the directory's parent, or if GroupOptions::founding names another first state.
   /// Errors: corrupt, invalid_argument (options; the group runs already; nothing is on disk and
   /// GroupOptions::founding names no way to begin), conflict (the node belongs to another cluster
   /// than founding.cluster; the group was deleted), data_missing, newer_format, storage_full,
