@@ -168,7 +168,7 @@ class Life:
             follower.process.send_signal(signal.SIGSTOP)
             self.overwrite()
             follower.process.send_signal(signal.SIGCONT)
-            follower.status()
+            wait([follower], lambda: bool(follower.status()), "the follower answers again")
         with self.phase("held-install", is_steady=True):
             with self.cache.slow_backup(follower):
                 self.wait_installed(installations)
