@@ -70,6 +70,12 @@ Range beyond_folder(Range range, BytesView delimiter, Bytes& after) {
   return range;
 }
 
+// The mean size of a value. The lower bound limits how many writes can be under way on this guess,
+// in case they read larger values.
+std::size_t likely_value_bytes(const State& state) {
+  return std::max<std::size_t>(64 << 10, state.keys == 0 ? 0 : state.bytes / state.keys);
+}
+
 // The cost of one page of a list, in bytes.
 struct PageCost {
   std::size_t work = 0;  // Bytes read, including those of keys that are only counted.
@@ -466,7 +472,7 @@ Cache::Awaitable<> Cache::look_at_length(Access& access, Job& job, const Look& l
 
 // Reserves memory for the values that `command` will read. The size is an estimate, because other
 // writes may change the values before `command` is applied. If this node cannot read the values, it
-// assumes 1 MiB for each.
+// assumes 1 MiB for each. During a snapshot's load it goes by the data that it had before.
 Cache::Awaitable<> Cache::reserve_replies(Access& access, Job& job, const Command& command) {
   std::vector<Bytes> keys;
   for (const Operation& operation : command) {
@@ -481,8 +487,9 @@ Cache::Awaitable<> Cache::reserve_replies(Access& access, Job& job, const Comman
     const auto items = store.get(keys, &glance);
     if (items || glance.needed) return {};
     // A write waits for the disk, but not for the load of a snapshot.
-    if (items.code() == raft::Errc::busy && store.machine().may_block()) return raft::Errc::busy;
-    glance.needed = unknown_bytes;
+    const bool is_busy = items.code() == raft::Errc::busy;
+    if (is_busy && store.machine().may_block()) return raft::Errc::busy;
+    glance.needed = is_busy ? keys.size() * likely_value_bytes(store.state()) : unknown_bytes;
     return {};
   };
   Glance glance{0};

@@ -1,4 +1,5 @@
 // Reads that a snapshot's load overtakes. tests/system/slow_load.py has those that arrive later.
+#include <boost/asio/co_spawn.hpp>
 #include <catch2/catch.hpp>
 #include <string>
 
@@ -36,6 +37,25 @@ TEST_CASE("a read that finds the store freed answers after the load", "[http][ca
   f.backend.release_one();
   CHECK(f.finish(client)->response->status == 200);
   CHECK(client->response->body == expected.body);
+}
+
+// Catches a reservation of 1 MiB for each small value, with which only two batches are under way at
+// a time. Also catches too small a one in a cache of large values.
+TEST_CASE("during a load a write reserves its reply by the mean size of the values",
+          "[http][cache]") {
+  const std::size_t value_bytes = GENERATE(10U, 500'000U);
+  Fixture f;
+  f.backend.put("a", std::string(value_bytes, 'v'));
+  REQUIRE_FALSE(f.backend.store().machine().restore(*raft::snapshot_of("cut")));
+  Access access;
+  Job job(f.cache.scheduler(), access);
+  const Command command{{Kind::get, "a"}, {Kind::get, "b"}};
+  bool is_done = false;
+  boost::asio::co_spawn(f.context, f.cache.reserve_replies(access, job, command),
+                        [&](const std::exception_ptr& thrown) { is_done = !thrown; });
+  REQUIRE(run_until(f.context, [&] { return is_done; }));
+  CHECK(job.bytes() >= 2 * value_bytes);
+  CHECK(job.bytes() <= 2 * (value_bytes + (64 << 10)));
 }
 
 }  // namespace
