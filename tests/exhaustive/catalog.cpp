@@ -56,10 +56,8 @@ Catalog::Catalog(const Bounds& bounds) : bounds_(bounds) {
 
 std::vector<NodeNumber> Catalog::first_nodes() {
   std::vector<NodeNumber> first;
-  SnapshotMeta base = founding(bounds_);
   for (std::uint64_t id = 1; id <= node_count(bounds_); ++id) {
-    if (id > bounds_.nodes) base.membership.membership = std::make_shared<Membership>();
-    first_.push_back(std::make_shared<const NodeModel>(bounds_, NodeId{id}, base));
+    first_.push_back(std::make_shared<const NodeModel>(bounds_, NodeId{id}));
     first.push_back(number_of(first_.back(), {}));
   }
   return first;
@@ -186,7 +184,9 @@ MessageNumber Catalog::number_of(const Message& message) {
                           static_cast<std::uint8_t>(message.to.value - 1),
                           std::holds_alternative<PreVoteRequest>(message.body) ||
                               std::holds_alternative<VoteRequest>(message.body),
-                          std::holds_alternative<TimeoutNow>(message.body), false, false});
+                          std::holds_alternative<TimeoutNow>(message.body), false, false,
+                          std::holds_alternative<AppendRequest>(message.body) ||
+                              std::holds_alternative<Heartbeat>(message.body)});
   }
   return known->second;
 }
@@ -210,7 +210,12 @@ Facts Catalog::facts_of(const NodeModel& node) {
   facts.campaigns = core.candidacy() != nullptr;
   facts.may_speak_first = core.role() != RoleNow::follower;
   facts.hears_leader = node.hears_leader();
+  for (std::size_t at = 0; at < nodes_max; ++at) {
+    facts.ignores_leader[at] = node.ignores_leader({at + 1});
+  }
+  facts.is_stopped = node.is_stopped();
   facts.leader = core.leader();
+  facts.leader_at_hand = core.leader_at_hand();
   facts.waiting_batches = node.waiting_batches();
   facts.durable_term = node.disk().hard_state().term;
   if (const core::Leader* leader = core.leader_state()) {
@@ -231,6 +236,11 @@ Facts Catalog::facts_of(const NodeModel& node) {
     facts.disk.places.push_back(place_of(*node.stored().at(at)));
   }
   add_membership(facts.disk, *node.disk().membership().membership);
+  for (const std::vector<EntryPtr>& log : node.erased_logs()) {
+    facts.erased.emplace_back();
+    for (const EntryPtr& entry : log) facts.erased.back().places.push_back(place_of(*entry));
+  }
+  facts.tombstone = node.disk().hard_state().erased.last;
   return facts;
 }
 

@@ -69,7 +69,10 @@ struct Facts {
   bool campaigns = false;        ///< Its own vote counts once it is on disk.
   bool may_speak_first = false;  ///< Leads, or may by an answer: its messages may go to anyone.
   bool hears_leader = false;
+  std::array<bool, nodes_max> ignores_leader{};  ///< By id less one.
+  bool is_stopped = false;
   NodeId leader;
+  NodeId leader_at_hand;
   std::size_t waiting_batches = 0;
   Term durable_term;
   std::array<PeerSession, nodes_max> sessions{};  ///< Of a leader with its peers; 0: it has none.
@@ -77,6 +80,8 @@ struct Facts {
   std::vector<Committed> committed;
   LogFacts log;   ///< As it is now.
   LogFacts disk;  ///< As a power cut would leave it.
+  std::vector<LogFacts> erased;
+  EntryId tombstone;  ///< The last entry of an erased log, while the disk still names it.
 };
 
 /// What the moves need to know of a message. Nodes are ids less one.
@@ -87,6 +92,7 @@ struct Envelope {
   bool tells_to_campaign = false;
   bool is_loss = false;     ///< No message: the end of a connection that broke.
   bool is_connect = false;  ///< No message: the beginning of the next one.
+  bool claims_to_lead = false;
 };
 
 /// No delivery of this message to this node will ever change anything, whatever happens meanwhile.

@@ -37,15 +37,6 @@ bool holds(const LogFacts& log, std::size_t index, EntryNumber entry) {
   return log.places.size() >= index && log.places[index - 1].entry == entry;
 }
 
-/// The longest sequence of entries that any node ever knew to be committed.
-const std::vector<Facts::Committed>& committed(const Catalog& catalog, const State& state) {
-  const auto longest =
-      std::max_element(state.nodes.begin(), state.nodes.end(), [&](NodeNumber a, NodeNumber b) {
-        return catalog.facts(a).committed.size() < catalog.facts(b).committed.size();
-      });
-  return catalog.facts(*longest).committed;
-}
-
 void check_pair(const Catalog& catalog, NodeNumber first, NodeNumber second) {
   const Facts& a = catalog.facts(first);
   const Facts& b = catalog.facts(second);
@@ -69,11 +60,11 @@ void check_pair(const Catalog& catalog, NodeNumber first, NodeNumber second) {
 /// Entries above one that is lacking are lacking too, so the newest committed one will do.
 void check_electable(const Catalog& catalog, const State& state, NodeNumber candidate,
                      const LogFacts& log, std::size_t index, EntryNumber newest) {
-  if (holds(log, index, newest)) return;
+  if (holds(log, index, newest) || log.last() < catalog.facts(candidate).tombstone) return;
   std::uint32_t votes = bit(catalog.facts(candidate).id);
   for (const NodeNumber voter : state.nodes) {
     const Facts& facts = catalog.facts(voter);
-    if (log.last() >= facts.disk.last()) votes |= bit(facts.id);
+    if (log.last() >= std::max(facts.disk.last(), facts.tombstone)) votes |= bit(facts.id);
   }
   if (is_quorum(votes, log.incoming, log.outgoing)) {
     violated("C2: electable without the entry committed at " + std::to_string(index), catalog,
@@ -119,7 +110,10 @@ void check_commit(const Catalog& catalog, const State& before, const State& afte
   std::uint32_t holders = 0;
   for (const NodeNumber other : after.nodes) {
     const Facts& theirs = catalog.facts(other);
-    if (holds(theirs.disk, index, newest.place.entry)) holders |= bit(theirs.id);
+    const auto has_it = [&](const LogFacts& log) { return holds(log, index, newest.place.entry); };
+    // An acknowledgement may arrive after its sender has erased the entry.
+    if (has_it(theirs.disk) || std::ranges::any_of(theirs.erased, has_it))
+      holders |= bit(theirs.id);
   }
   if (is_quorum(holders, facts.log.incoming, facts.log.outgoing)) return;
   // The membership that decided may have been followed by another in the same step: a leader
@@ -152,6 +146,14 @@ void check_accepted(const Catalog& catalog, const State& after, NodeNumber sende
 }
 
 }  // namespace
+
+const std::vector<Facts::Committed>& committed(const Catalog& catalog, const State& state) {
+  const auto longest =
+      std::max_element(state.nodes.begin(), state.nodes.end(), [&](NodeNumber a, NodeNumber b) {
+        return catalog.facts(a).committed.size() < catalog.facts(b).committed.size();
+      });
+  return catalog.facts(*longest).committed;
+}
 
 void check_state(const Catalog& catalog, const State& state) {
   for (std::size_t a = 0; a < state.nodes.size(); ++a) {

@@ -3,11 +3,15 @@
 #pragma once
 
 #include <cstddef>
+#include <vector>
 
 #include "exhaustive/catalog.hpp"
 #include "exhaustive/state.hpp"
 
 namespace raft::exhaustive {
+
+/// The longest sequence of entries that any node ever knew to be committed.
+const std::vector<Facts::Committed>& committed(const Catalog& catalog, const State& state);
 
 /// A state by itself: E1, E13, L1, L4, L7 (with it C5), C2. Throws Violation.
 void check_state(const Catalog& catalog, const State& state);

@@ -54,6 +54,8 @@ std::vector<Option> options() {
       number("--crashes", &Bounds::crashes, 8, "crashes in all, each with a restart"),
       number("--changes", &Bounds::changes, 8, "changes of membership in all"),
       number("--transfers", &Bounds::transfers, 8, "leadership transfers in all"),
+      number("--reads", &Bounds::reads, reads_max, "linearizable reads in all, at any nodes"),
+      number("--erasures", &Bounds::erasures, 8, "erased replicas in all, each joining again"),
       number("--ticks", &Bounds::ticks, 32, "ticks of leaders in all, to tell what is committed"),
       number("--timeouts", &Bounds::timeouts, 8, "election timeouts of each node"),
       number("--timeouts-of-all", &Bounds::timeouts_of_all, 32, "of all nodes together"),
@@ -61,7 +63,8 @@ std::vector<Option> options() {
                          {{"remove", ChangeKind::remove},
                           {"add", ChangeKind::add},
                           {"replace", ChangeKind::replace},
-                          {"demote", ChangeKind::demote}},
+                          {"demote", ChangeKind::demote},
+                          {"rejoin", ChangeKind::rejoin}},
                          "what a change does to the last voter or the next"),
       choice<bool>("--start", &Bounds::starts_led, {{"fresh", false}, {"led", true}},
                    "without a leader, or with one whose first entry all have applied"),
@@ -69,10 +72,9 @@ std::vector<Option> options() {
                    "of messages from one node to another"),
       choice<bool>("--writes", &Bounds::writes_at_once, {{"later", false}, {"at-once", true}},
                    "when a batch reaches the disk: at any time, or in the turn that made it"),
-      choice(
-          "--reduce", &Bounds::is_reduced, on_off,
-          "try one of the orders of steps that do not affect each other; with --order sent and at "
-          "most one crash"),
+      choice("--reduce", &Bounds::is_reduced, on_off,
+             "try one of the orders of steps that do not affect each other; with --order sent, no "
+             "read and at most one crash"),
       choice("--pre-vote", &Bounds::pre_vote, on_off, "ask before campaigning"),
       choice("--check-quorum", &Bounds::check_quorum, on_off,
              "hold on to a leader that is heard, step down when nobody is"),
@@ -105,6 +107,8 @@ std::optional<Bounds> parse(const std::vector<std::string>& arguments) {
   if (adds && bounds.nodes == nodes_max) return std::nullopt;
   // Two crashes depend on each other, and so do all messages if any may arrive.
   if (bounds.is_reduced && (!bounds.in_order || bounds.crashes > 1)) return std::nullopt;
+  // What a read must cover depends on the steps of all other nodes before it.
+  if (bounds.is_reduced && bounds.reads > 0) return std::nullopt;
   return bounds;
 }
 

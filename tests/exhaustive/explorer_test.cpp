@@ -107,6 +107,23 @@ TEST_CASE("a transfer of leadership meets a proposal", "[exhaustive][transfer]")
       4'000);
 }
 
+// A read that a deposed leader grants, or a new one before it knows what is committed.
+TEST_CASE("a read covers all that was committed before it began", "[exhaustive][read]") {
+  const std::string election = "--reduce off --proposals 1 --crashes 0 --timeouts-of-all 1 ";
+  explore_all(election + "--reads 1 --changes 1", 300'000);
+  explore_all(election + "--reads 2 --changes 0", 150'000);
+}
+
+// A vote for a log that lacks what the voter had acknowledged before it erased its own.
+TEST_CASE("an erased replica keeps its promises", "[exhaustive][erasure]") {
+  const std::string erasure = "--erasures 1 --timeouts-of-all 1 ";
+  explore_all(erasure + "--proposals 1 --crashes 1 --changes 0", 100'000);
+  explore_all(erasure + "--proposals 0 --crashes 0 --changes 2 --change rejoin", 25'000);
+  explore_all(
+      erasure + "--proposals 1 --crashes 0 --changes 0 --order any --writes later --reduce off",
+      150'000);
+}
+
 // What raft-explore does with more timeouts and a longer log: everything at once.
 TEST_CASE("proposals, a crash, a change and an election meet", "[exhaustive][reduced]") {
   explore_all("--proposals 1 --crashes 1 --changes 1 --timeouts-of-all 1", 100'000);
@@ -124,6 +141,9 @@ TEST_CASE("one order of independent steps leads every node as far as all do",
         "--proposals 0 --crashes 0 --changes 0 --transfers 1 --timeouts-of-all 1",
         "--proposals 0 --crashes 0 --changes 1 --change add --timeouts-of-all 1",
         "--proposals 1 --crashes 0 --changes 0 --timeouts-of-all 1 --writes later",
+        "--proposals 1 --crashes 0 --changes 0 --timeouts-of-all 1 --erasures 1",
+        "--proposals 0 --crashes 1 --changes 0 --timeouts-of-all 1 --erasures 1",
+        "--proposals 0 --crashes 0 --changes 2 --change rejoin --timeouts-of-all 1 --erasures 1",
         "--proposals 1 --crashes 0 --changes 0 --timeouts-of-all 1 --pre-vote on --check-quorum on",
         "--proposals 0 --crashes 0 --changes 0 --timeouts-of-all 2 --start fresh --pre-vote on"}) {
     const Report one = explore(bounds_of(scope));
@@ -207,6 +227,7 @@ TEST_CASE("a printed command explores the same again", "[exhaustive]") {
   CHECK_FALSE(parse({"--nodes", "4", "--change", "add"}));
   CHECK_FALSE(parse({"--reduce", "on", "--order", "any"}));
   CHECK_FALSE(parse({"--reduce", "on", "--crashes", "2"}));
+  CHECK_FALSE(parse({"--reduce", "on", "--reads", "1"}));
 }
 
 // A search that was cut off and passes for one that found nothing.

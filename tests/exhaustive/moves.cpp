@@ -91,7 +91,8 @@ void Moves::list_messages(const State& state, std::size_t node,
       continue;
     }
     actions.push_back({node, {InputKind::deliver, message}, {}});
-    if (envelope.asks_for_vote && facts.hears_leader) {
+    if ((envelope.asks_for_vote && facts.hears_leader) ||
+        (envelope.claims_to_lead && facts.ignores_leader[envelope.from])) {
       actions.push_back({node, {InputKind::deliver_late, message}, {}});
     }
   }
@@ -155,7 +156,7 @@ bool Moves::makes_way(InputKind kind) const {
 bool Moves::writes_at_once(const State& state, std::size_t node) const {
   const Facts& facts = catalog_.facts(state.nodes[node]);
   return facts.waiting_batches > 0 && !facts.leads && !facts.campaigns &&
-         state.spent.crashes == bounds_.crashes;
+         state.spent.crashes == bounds_.crashes && state.spent.erasures == bounds_.erasures;
 }
 
 void Moves::list_inputs(const State& state, std::size_t node, std::vector<Action>& actions) const {
@@ -164,6 +165,7 @@ void Moves::list_inputs(const State& state, std::size_t node, std::vector<Action
   const auto may = [&](InputKind kind, std::size_t value = 0) {
     actions.push_back({node, {kind, argument(value)}, {}});
   };
+  if (facts.is_stopped) return may(InputKind::join);
   if (writes_at_once(state, node)) return may(InputKind::persist, facts.waiting_batches);
   for (std::size_t count = 1; count <= facts.waiting_batches; ++count) {
     may(InputKind::persist, count);
@@ -182,9 +184,26 @@ void Moves::list_inputs(const State& state, std::size_t node, std::vector<Action
       if (spent.transfers < bounds_.transfers && to != node) may(InputKind::transfer, to + 1);
     }
   }
-  if (spent.crashes < bounds_.crashes) {
-    for (std::size_t kept = 0; kept <= facts.waiting_batches; ++kept) may(InputKind::crash, kept);
+  for (std::size_t kept = 0; kept <= facts.waiting_batches; ++kept) {
+    if (spent.crashes < bounds_.crashes) may(InputKind::crash, kept);
+    if (spent.erasures < bounds_.erasures) may(InputKind::erase, kept);
   }
+  list_reads(state, node, actions);
+}
+
+// A read at a node that knows no leader waits for one. It may as well begin then, when it must
+// cover at least as much.
+void Moves::list_reads(const State& state, std::size_t node, std::vector<Action>& actions) const {
+  const Facts& facts = catalog_.facts(state.nodes[node]);
+  for (const ForwardedRead& forwarded : state.spent.forwarded) {
+    if (forwarded.to != node + 1) continue;
+    actions.push_back({node, {InputKind::read, argument_of(forwarded.read)}, {}});
+  }
+  if (state.spent.reads == bounds_.reads || !facts.leader_at_hand) return;
+  const Read read{static_cast<std::uint8_t>(committed(catalog_, state).size()),
+                  static_cast<std::uint8_t>(facts.leads ? 0 : node + 1)};
+  const InputKind kind = facts.leads ? InputKind::read : InputKind::forward_read;
+  actions.push_back({node, {kind, argument_of(read)}, {}});
 }
 
 bool Moves::make(const State& state, Action action, State& next) {
@@ -192,6 +211,11 @@ bool Moves::make(const State& state, Action action, State& next) {
   if (action.waits_for) {
     next = state;
     next.spent.waits_for[node] = static_cast<std::uint8_t>(*action.waits_for + 1);
+    return true;
+  }
+  if (action.input.kind == InputKind::forward_read) {
+    next = state;
+    spend(action, next);
     return true;
   }
   const Outcome& outcome = react(state, action);
@@ -271,7 +295,27 @@ void Moves::spend(Action action, State& next) const {
       take(catalog_.connect(peer, node));
       spent.sends_in_vain[node] &= static_cast<std::uint8_t>(~bit(peer));
       break;
+    case InputKind::erase:
+      ++spent.erasures;
+      break;
+    case InputKind::forward_read: {
+      const NodeId leader = catalog_.facts(next.nodes[node]).leader_at_hand;
+      spent.forwarded[spent.reads++] = {static_cast<std::uint8_t>(leader.value),
+                                        read_in(action.input.argument)};
+      break;
+    }
+    case InputKind::read: {
+      const ForwardedRead arrived{static_cast<std::uint8_t>(node + 1),
+                                  read_in(action.input.argument)};
+      if (arrived.read.asker == 0) {
+        ++spent.reads;
+      } else {
+        *std::ranges::find(spent.forwarded, arrived) = {};
+      }
+      break;
+    }
     case InputKind::persist:
+    case InputKind::join:
       break;
   }
 }
@@ -301,6 +345,8 @@ std::string Moves::describe(const State& state, Action action) const {
     return node + ": nothing happens to it before node " + to_string(id_of(*action.waits_for)) +
            " sends something";
   }
+  const Read read = read_in(action.input.argument);  // If it is one.
+  const std::string committed = std::to_string(read.committed) + " is committed";
   switch (action.input.kind) {
     case InputKind::deliver:
       return "deliver " + raft::describe(catalog_.message(action.input.argument));
@@ -327,6 +373,15 @@ std::string Moves::describe(const State& state, Action action) const {
       return node + ": notices that its connection to node " + value + " broke";
     case InputKind::connect_peer:
       return node + ": is connected to node " + value + " again";
+    case InputKind::read:
+      return node + (read.asker == 0 ? ": a read begins; " + committed
+                                     : ": gets the read of node " + std::to_string(read.asker));
+    case InputKind::forward_read:
+      return node + ": a read begins, and is forwarded; " + committed;
+    case InputKind::erase:
+      return node + ": stops and erases its log; " + value + " batches had reached the disk";
+    case InputKind::join:
+      return node + ": starts on its tombstone";
   }
   return "?";
 }

@@ -6,8 +6,8 @@
 // 2. A message that can never change anything is taken off the network: see is_dead().
 // 3. Entries are applied and read in the turn that asks for it. No snapshot is taken here, so the
 //    core only moves a mark.
-// 4. Once no crash is left, a node that neither leads nor campaigns writes at once. Only the
-//    messages of its batches matter to others, and the network may keep those as long. With
+// 4. Once no crash or erasure is left, a node that neither leads nor campaigns writes at once. Only
+//    the messages of its batches matter to others, and the network may keep those as long. With
 //    --order sent this leaves out that an answer which claims nothing new overtakes one that waits
 //    for the disk. C2 ignores what such a node would lose, because it cannot crash any more.
 // 5. A leader that has lost a connection is told only that it is back: the loss would merely take
@@ -45,6 +45,7 @@ class Moves {
   void list_of(const State& state, std::size_t node, std::vector<Action>& actions) const;
   void list_messages(const State& state, std::size_t node, std::vector<Action>& actions) const;
   void list_inputs(const State& state, std::size_t node, std::vector<Action>& actions) const;
+  void list_reads(const State& state, std::size_t node, std::vector<Action>& actions) const;
   void list_of_one(const State& state, std::vector<Action>& actions) const;
   const Outcome& react(const State& state, const Action& action) const;
   bool has_effect(const State& state, const Action& action) const;

@@ -22,6 +22,9 @@ void NodeModel::watch() {
   node.in_force = core_->membership().membership;
   node.machine = core_->applied_index();
   if (core_->leader()) node.leader_heard = core_->last_leader_contact();
+  if (const core::Leader* leader = core_->leader_state()) {
+    for (const auto& [peer_id, peer] : leader->peers) node.rounds[peer_id] = peer.acked_round;
+  }
   node.promises = promised_;
   for (const Witnessed& known : witnessed_) remember(known);
 }

@@ -3,11 +3,11 @@
 // The core's own fields come through its public view. The few that nobody can see are followed
 // from outside (Mirror). Instants count as ages, up to what any rule compares them with. What
 // decides nothing is left out: the random generator and the election deadline, for a timeout may
-// come at any time here; round trips, which are for the status; the boot number, which is for
-// reads; how far a peer's commit index is known, but for a departing one; since when a batch is on
-// its way to the disk, but for a leader, who has none from before its election. A mistake in this
-// file would let two different nodes pass for one and hide what only one of them does; so Catalog
-// keeps a second node of each digest and compares what both do.
+// come at any time here; round trips, which are for the status and for a third read; the boot
+// number and the tickets of reads; how far a peer's commit index is known, but for a departing one;
+// since when a batch is on its way to the disk, but for a leader, who has none from before its
+// election. A mistake in this file would let two different nodes pass for one and hide what only
+// one of them does; so Catalog keeps a second node of each digest and compares what both do.
 #include <algorithm>
 
 #include <libraft/bytes.hpp>
@@ -36,9 +36,16 @@ class Digest {
     add(state.vote);
     add(state.commit);
     add(state.lease_seen);
+    add(state.erased.term);
+    add(state.erased.last);
+    add(state.erased.awaited);
   }
   void add(const LoggedMembership& logged) { encode(logged, out_); }
   void add(const Entry& entry) { encode(entry, out_); }
+  void add(const std::vector<EntryPtr>& entries) {
+    add(std::uint64_t{entries.size()});
+    for (const EntryPtr& entry : entries) add(*entry);
+  }
   void add(const Message& message) { encode(message, out_); }
 
   template <class T>
@@ -116,6 +123,10 @@ void add_leader(Digest& digest, const core::Leader& leader, Instant now, const T
     digest.add(id);
     add_peer(digest, peer, now, timing);
   }
+  digest.add(leader.reads.newest().value);
+  digest.add(leader.reads.has_waiting());
+  const std::optional<core::ReadQueue::Round> round = leader.reads.under_way();
+  digest.add(round ? std::optional(round->index) : std::nullopt);
   digest.add(leader.unwilling);
   digest.add(leader.transfer.has_value());
   if (leader.transfer) {
@@ -145,7 +156,7 @@ Bytes NodeModel::digest() const {
   digest.add(core.has_lost_leader());
   digest.add(core.was_named());
   digest.add(core.removed());
-  digest.add(hears_leader());
+  digest.add(has_recent_contact());
   digest.add(std::max(core.promised_until() - now_, Duration{0}));
   digest.add(core.applied_index());
   digest.add(core.handed_out());
@@ -164,6 +175,10 @@ Bytes NodeModel::digest() const {
       digest.add(granted);
     }
   }
+
+  digest.add(std::uint64_t{reads_.size()});
+  for (const auto& [ticket, committed] : reads_) digest.add(committed);
+  digest.add(is_stopped_);
 
   digest.add(mirror_.handed_out);
   digest.add(mirror_.last_session);
@@ -189,17 +204,17 @@ Bytes NodeModel::digest() const {
   for (const Batch& batch : batches_) {
     digest.add(core.is_leader() ? age(batch.taken, now_, options_.timing) : Duration{});
     digest.add(batch.work.hard_state);
-    digest.add(std::uint64_t{batch.work.entries.size()});
-    for (const EntryPtr& entry : batch.work.entries) digest.add(*entry);
+    digest.add(batch.work.entries);
   }
   digest.add(std::uint64_t{core.claims().size()});
   for (const Message& message : core.claims()) digest.add(message);
 
+  digest.add(std::uint64_t{erased_logs_.size()});
+  for (const std::vector<EntryPtr>& log : erased_logs_) digest.add(log);
   digest.add(std::uint64_t{led_.size()});
   for (const Led& led : led_) {
     digest.add(led.term);
-    digest.add(std::uint64_t{led.log.size()});
-    for (const EntryPtr& entry : led.log) digest.add(*entry);
+    digest.add(led.log);
   }
   digest.add(std::uint64_t{witnessed_.size()});
   for (const Witnessed& known : witnessed_) {
@@ -226,7 +241,8 @@ void NodeModel::follow(const core::Note& note) {
       const core::Log& log = core_->log();
       const Membership& membership = *log.membership_at(note.index).membership;
       if (membership.names(id(), options_.instance) || membership.is_joint()) break;
-      if (log.names(id(), options_.instance, note.index)) mirror_.removed_by = note.index;
+      if (core_->was_named() && log.names(id(), options_.instance, note.index))
+        mirror_.removed_by = note.index;
       break;
     }
     default:

@@ -23,23 +23,28 @@ Command command(std::uint32_t ordinal) {
   return made;
 }
 
-}  // namespace
-
-SnapshotMeta founding(const Bounds& bounds) {
+/// What each voter has on disk at the start: the committed entry that has founded the group.
+PersistWork founding(const Bounds& bounds) {
   auto membership = std::make_shared<Membership>();
   for (std::uint64_t id = 1; id <= bounds.nodes; ++id) {
     membership->members.push_back(member({id}, Role::voter));
   }
-  return {{}, {}, {{}, membership}};
+  PersistWork work;
+  work.hard_state = HardState{Term{1}, NodeId{}, Index{1}};
+  work.entries = {std::make_shared<const Entry>(Entry{Term{1}, Index{1}, {}, membership})};
+  return work;
 }
+
+}  // namespace
 
 std::size_t node_count(const Bounds& bounds) {
   const bool adds = bounds.change == ChangeKind::add || bounds.change == ChangeKind::replace;
   return bounds.nodes + (adds && bounds.changes > 0 ? 1u : 0u);
 }
 
-NodeModel::NodeModel(const Bounds& bounds, NodeId id, const SnapshotMeta& base)
-    : bounds_(bounds), now_(std::chrono::hours(1)), disk_(base) {
+NodeModel::NodeModel(const Bounds& bounds, NodeId id)
+    : bounds_(bounds), now_(std::chrono::hours(1)) {
+  if (id.value <= bounds.nodes) write(founding(bounds));
   options_.id = id;
   options_.instance = {id.value, 1};
   options_.seed = id.value;
@@ -54,13 +59,13 @@ void NodeModel::start(Reaction& reaction) {
   ++options_.boot.value;
   previous_ = {};
   batches_.clear();
+  reads_.clear();
   core_.emplace(options_, core::Recovered{stored_.recover(disk_), {}}, now_);
   mirror_ = {};
   mirror_.handed_out = core_->hard_state();
   const core::Log& log = core_->log();
   const LoggedMembership& committed = log.membership_at(core_->commit());
-  if (log.names(id(), options_.instance, core_->commit()) &&
-      !committed.membership->names(id(), options_.instance)) {
+  if (core_->was_named() && !committed.membership->names(id(), options_.instance)) {
     mirror_.removed_by = committed.index;
   }
   watch();
@@ -69,8 +74,12 @@ void NodeModel::start(Reaction& reaction) {
 }
 
 Reaction NodeModel::react(const Input& input, const Message* message) {
-  watch();
   Reaction reaction;
+  if (is_stopped_) {
+    is_stopped_ = input.kind != InputKind::join;
+    return reaction;
+  }
+  watch();
   const NodeId peer{input.argument};
   const std::vector<EntryPtr> before = whole_log();
   switch (input.kind) {
@@ -103,8 +112,22 @@ Reaction NodeModel::react(const Input& input, const Message* message) {
       reaction.accepted = core_->transfer_leadership(peer, now_).has_value();
       break;
     case InputKind::crash:
-      crash(input.argument, reaction);
+      stop(input.argument);
+      damage_disk();
+      start(reaction);
       return reaction;
+    case InputKind::erase:
+      stop(input.argument);
+      erase();
+      start(reaction);
+      is_stopped_ = true;
+      return reaction;
+    case InputKind::read:
+      reaction.accepted = begin_read(read_in(input.argument));
+      break;
+    case InputKind::forward_read:
+    case InputKind::join:
+      break;
     case InputKind::lose_peer:
       core_->peer_lost(peer, now_);
       break;
@@ -124,14 +147,36 @@ void NodeModel::deliver(const Message& message) {
   sim::check_receipt(*ghost_, watched(), receipt, message);
 }
 
+bool NodeModel::begin_read(Read read) {
+  const Result<std::uint64_t> ticket = core_->request_read(false, now_, NodeId{read.asker});
+  if (ticket) reads_[*ticket] = std::max(reads_[*ticket], Index{read.committed});
+  return ticket.has_value();
+}
+
+void NodeModel::end_read(const core::ReadGrant& grant) {
+  const auto read = reads_.extract(grant.ticket);
+  if (!read) throw Violation("R5: a read is answered twice | " + core::describe(*core_));
+  if (grant.index) sim::check_read(*ghost_, id(), read.mapped(), *grant.index, *grant.index);
+}
+
 // A batch may have reached the disk before the power cut although nobody was told.
-void NodeModel::crash(std::size_t kept, Reaction& reaction) {
+void NodeModel::stop(std::size_t kept) {
   for (; kept > 0; --kept) {
     write(batches_.front().work);
     batches_.pop_front();
   }
-  damage_disk();
-  start(reaction);
+}
+
+// It leaves what storage::LogStore leaves.
+void NodeModel::erase() {
+  const EntryId last = disk_.last();
+  erased_logs_.push_back(*stored_.read({1}, last.index, ~std::size_t{0}));
+  disk_.erased();
+  stored_ = {};
+  PersistWork tombstone;
+  tombstone.hard_state = disk_.hard_state();
+  tombstone.hard_state->erased.last = std::max(tombstone.hard_state->erased.last, last);
+  write(tombstone);
 }
 
 void NodeModel::damage_disk() {
@@ -172,6 +217,12 @@ void NodeModel::carry_out(core::Ready ready, Reaction& reaction) {
   if (ready.restore || ready.snapshot_wanted || !ready.snapshot_to.empty()) {
     throw Violation("P2: a snapshot, although no log was ever shortened");
   }
+  for (const core::Note& accusation : ready.accusations) {
+    if (accusation.kind == core::NoteKind::stranger_ignored) continue;
+    throw Violation(std::string("an honest peer is accused: ") + to_string(accusation.kind) +
+                    " | " + core::describe(*core_));
+  }
+  for (const core::ReadGrant& grant : ready.reads) end_read(grant);
   for (const Message& message : ready.send) {
     sim::check_claims(*ghost_, watched(), message);
     follow_sent(message);
@@ -228,6 +279,13 @@ MembershipChange NodeModel::planned_change() const {
     case ChangeKind::demote:
       change.demote = {last};
       break;
+    case ChangeKind::rejoin:
+      if (core_->membership().membership->is_voter(last)) {
+        change.remove = {last};
+      } else {
+        change.add_voters = {member(last, Role::voter)};
+      }
+      break;
   }
   return change;
 }
@@ -237,9 +295,18 @@ EntryPtr NodeModel::entry(Index index) const {
   return index < log.memory_first() ? stored_.at(index) : log.entry(index);
 }
 
+bool NodeModel::has_recent_contact() const {
+  return now_ - core_->last_leader_contact() < options_.timing.election_timeout;
+}
+
 bool NodeModel::hears_leader() const {
   return options_.check_quorum && core_->leader() && core_->leader() != id() &&
-         now_ - core_->last_leader_contact() < options_.timing.election_timeout;
+         has_recent_contact();
+}
+
+bool NodeModel::ignores_leader(NodeId stranger) const {
+  return !core_->is_leader() && !core_->knows(stranger) && stranger != core_->leader() &&
+         has_recent_contact();
 }
 
 }  // namespace raft::exhaustive

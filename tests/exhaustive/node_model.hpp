@@ -1,6 +1,7 @@
 // One node of the explored cluster: a real core, its disk, and what must be remembered of both.
 #pragma once
 
+#include <bit>
 #include <cstdint>
 #include <deque>
 #include <map>
@@ -19,7 +20,7 @@ namespace raft::exhaustive {
 using test::Violation;
 
 /// All that can happen to a node. The argument is a message's number, a count of batches, the
-/// ordinal of a command, or a peer's id.
+/// ordinal of a command, a peer's id, or a Read.
 enum class InputKind : std::uint8_t {
   deliver,
   deliver_late,  ///< After an election timeout in which nothing came.
@@ -32,7 +33,24 @@ enum class InputKind : std::uint8_t {
   crash,  ///< And restart; so many batches that were not confirmed had reached the disk.
   lose_peer,
   connect_peer,
+  read,          ///< At this node, or forwarded to it.
+  forward_read,  ///< To its leader. This changes only the network.
+  erase,         ///< As a crash, but only a tombstone is left, and the replica stays stopped.
+  join,          ///< It starts on the tombstone.
 };
+
+/// A linearizable read.
+struct Read {
+  std::uint8_t committed = 0;  ///< The highest commit index of any node when it began.
+  std::uint8_t asker = 0;      ///< The id of the follower that has forwarded it, or 0.
+
+  bool operator==(const Read&) const = default;
+};
+
+inline std::uint32_t argument_of(Read read) { return std::bit_cast<std::uint16_t>(read); }
+inline Read read_in(std::uint32_t argument) {
+  return std::bit_cast<Read>(static_cast<std::uint16_t>(argument));
+}
 
 struct Input {
   InputKind kind = InputKind::deliver;
@@ -66,7 +84,7 @@ struct Led {
 /// checkers judge it alone.
 class NodeModel {
  public:
-  NodeModel(const Bounds& bounds, NodeId id, const SnapshotMeta& base);
+  NodeModel(const Bounds& bounds, NodeId id);
 
   Reaction react(const Input& input, const Message* message);
 
@@ -74,12 +92,17 @@ class NodeModel {
   Bytes digest() const;
   /// Its leader was heard so recently that it would elect no other.
   bool hears_leader() const;
+  /// It does not know that node, and has heard another leader so recently that it would not follow.
+  bool ignores_leader(NodeId stranger) const;
 
   NodeId id() const { return options_.id; }
   const core::Core& core() const { return *core_; }
   const sim::DiskView& disk() const { return disk_; }
   const test::StoredEntries& stored() const { return stored_; }
   std::size_t waiting_batches() const { return batches_.size(); }
+  bool is_stopped() const { return is_stopped_; }
+  /// Each from index 1 on.
+  const std::vector<std::vector<EntryPtr>>& erased_logs() const { return erased_logs_; }
   /// Over all its lives.
   const std::vector<Led>& led() const { return led_; }
   /// From index 1 on, over all its lives.
@@ -106,13 +129,17 @@ class NodeModel {
 
   void start(Reaction& reaction);
   void deliver(const Message& message);
-  void crash(std::size_t kept, Reaction& reaction);
+  bool begin_read(Read read);
+  void end_read(const core::ReadGrant& grant);
+  void stop(std::size_t kept);
+  void erase();
   void pump(Reaction& reaction);
   void carry_out(core::Ready ready, Reaction& reaction);
   void write(const PersistWork& work);
   void persist(std::size_t batches);
   void damage_disk();
   MembershipChange planned_change() const;
+  bool has_recent_contact() const;
 
   /// From here to the end of pump() the checkers see the node.
   void watch();
@@ -140,9 +167,14 @@ class NodeModel {
   std::optional<core::Core> core_;  ///< Always there; optional because a core cannot be assigned.
   core::Previous previous_;
   std::deque<Batch> batches_;  ///< Handed over, not confirmed.
+  /// By ticket: the index that the reads which wait for a round must cover.
+  std::map<std::uint64_t, Index> reads_;
   Mirror mirror_;
+  /// Erased and not yet started. It keeps its connections, but misses what arrives meanwhile.
+  bool is_stopped_ = false;
 
   // All lives.
+  std::vector<std::vector<EntryPtr>> erased_logs_;
   std::vector<Led> led_;
   std::vector<Witnessed> witnessed_;
   sim::WatchedNode::Promises promised_;  ///< Its vote in the newest term only.
@@ -151,8 +183,6 @@ class NodeModel {
   std::optional<sim::Ghost> ghost_;
 };
 
-/// The membership that the exploration begins with.
-SnapshotMeta founding(const Bounds& bounds);
 /// Voters at the start, and whoever is to be added.
 std::size_t node_count(const Bounds& bounds);
 

@@ -6,7 +6,8 @@
 // also lets it wait for a message that a peer has yet to send. By induction every run that cannot
 // be continued is found in one order, and all other runs are prefixes of these. The shared bounds
 // only say how often something happens in a whole run. The order of two crashes could matter, so
-// the reduction allows only one.
+// the reduction allows only one. An erasure changes no other node and no message. A read must cover
+// what other nodes did before it, so the reduction allows none.
 //
 // Not every state is visited, so rules between nodes must not depend on that order. E1, L7 and E13
 // compare what nodes did in the past, which no later step undoes. L1 and L4 follow from E1 and from

@@ -10,6 +10,14 @@
 
 namespace raft::exhaustive {
 
+/// A read that a follower has forwarded. It may arrive at any time, whatever the order of messages.
+struct ForwardedRead {
+  std::uint8_t to = 0;  ///< An id; 0: there is no such read.
+  Read read;
+
+  bool operator==(const ForwardedRead&) const = default;
+};
+
 /// What has been used up of the bounds, and what stands between two nodes besides messages.
 struct Spent {
   std::array<std::uint8_t, nodes_max> timeouts{};
@@ -18,6 +26,9 @@ struct Spent {
   std::uint8_t changes = 0;
   std::uint8_t transfers = 0;
   std::uint8_t ticks = 0;
+  std::uint8_t reads = 0;
+  std::uint8_t erasures = 0;
+  std::array<ForwardedRead, reads_max> forwarded{};
   /// A bit for each peer that has crashed, and this node has not noticed: what it sends is lost.
   std::array<std::uint8_t, nodes_max> sends_in_vain{};
   /// The id of the peer whose message is this node's next input, by a decision of Schedule; 0:
