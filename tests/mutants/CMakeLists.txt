@@ -9,7 +9,7 @@ if(NOT CMAKE_GENERATOR STREQUAL "Ninja")
 endif()
 
 # A mutant with a line "test: PROGRAM ..." needs the objects of that program.
-set(programs raft-sim)
+set(programs raft-sim raft-explore)
 file(GLOB mutant_files CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/*.mutant)
 set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${mutant_files})
 foreach(file ${mutant_files})

@@ -56,6 +56,10 @@ class FormatTest(unittest.TestCase):
         self.assertEqual(mutant.test, UnitTest("a_test", "one, [two]"))
         self.assertEqual(arguments_for(mutant, 0, Path()), [r"one\, \[two]"])
 
+    def test_a_mutant_may_also_name_a_scope(self):
+        mutant = read_mutant("04_a.mutant", "name: a\nexpects: R1\nscope: --reads 1\n" + CHANGE)
+        self.assertEqual((mutant.program, mutant.scope), ("raft-sim", ["--reads", "1"]))
+
     def test_wrong_files_are_refused(self):
         for text, message in ((CHANGE, "either expects: or test:"),
                               ('expects: V1\ntest: a "b"\n' + CHANGE, "either expects: or test:"),

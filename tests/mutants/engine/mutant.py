@@ -8,6 +8,7 @@ from typing import NamedTuple
 ROOT = Path(__file__).resolve().parents[3]
 SOURCES = ROOT / "libraft/src"
 SCRIPTS = ROOT / "tests/sim/seeds"
+EXPLORER = "raft-explore"
 RUN_SETTINGS = ("nodes", "operations", "faults", "run")
 
 
@@ -47,6 +48,7 @@ class Mutant:
     script: Path | None = None
     test: UnitTest | None = None
     changes: list[Change] = field(default_factory=list)
+    scope: list[str] = field(default_factory=list)  # The arguments of EXPLORER.
 
     @property
     def program(self) -> str:
@@ -85,7 +87,8 @@ def read_mutant(file_name: str, text: str) -> Mutant:
     number = 10 * int(named[1]) + (ord(named[2]) - ord("a") + 1 if named[2] else 0)
     mutant = Mutant(named[1] + named[2], number, head["name"], changes=read_changes(text),
                     expects=head.get("expects", "").replace(",", " ").split(),
-                    settings={key: head[key] for key in RUN_SETTINGS if key in head})
+                    settings={key: head[key] for key in RUN_SETTINGS if key in head},
+                    scope=head.get("scope", "").split())
     if bool(mutant.settings) + ("script" in head) + ("test" in head) > 1:
         raise Error("script: and test: exclude each other, and the settings of a run")
     if "script" in head:

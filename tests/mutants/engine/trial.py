@@ -10,7 +10,7 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import NamedTuple
 
-from .mutant import Error, Kill, Mutant, UnitTest, Violation, with_seed
+from .mutant import EXPLORER, Error, Kill, Mutant, UnitTest, Violation, with_seed
 from .variant import Variant
 
 
@@ -116,6 +116,17 @@ class Trials:
             return Kill(seed, outcome.violation)
         sys.stderr.write(f"{mutant.id}: {'its test' if mutant.test else f'seed {seed}'} {note}\n")
         return None
+
+    def explore(self, mutant: Mutant) -> str | None:
+        """Returns the rule that the mutant breaks in its scope. Without it, the scope must pass."""
+        mutated, control = (
+            subprocess.run([str(self.work / EXPLORER), *mutant.scope], text=True,
+                           env={**os.environ, "MUTANT": str(number)}, stdout=subprocess.PIPE)
+            for number in (mutant.number, 0))
+        if control.returncode != 0:
+            raise Error(f"{mutant.id}: its scope ends with {control.returncode} without the mutant")
+        found = re.search(r"(?m)^([^|\n]*).*\nagain: ", mutated.stdout)
+        return found[1].strip() if found else None
 
     def hunt(self, mutants: Sequence[Mutant], seeds: int, jobs: int,
              on_kill: Callable[[Mutant, Kill], None]) -> dict[str, Kill]:
