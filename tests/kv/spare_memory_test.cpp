@@ -145,6 +145,15 @@ TEST_CASE("memory that cannot be returned is not worked on for ever", "[kv][memo
   CHECK(reclaim(spare) == 0);
 }
 
+// Debian's jemalloc for arm64 has pages of 64 KiB, and values of up to 224 KiB share them.
+TEST_CASE("repacking moves each value that may share a page with others", "[kv][memory]") {
+  const std::size_t bytes = GENERATE(36'000U, 220'000U, 240'000U);
+  Bounded cache(false, 0);
+  cache.put("value", 24h, bytes);
+  Bytes cursor;
+  CHECK((cache.driver.store().repack(cursor) > bytes) == (bytes < 240'000));
+}
+
 TEST_CASE("repacking changes no record, and waits for captures and restores", "[kv][memory]") {
   Bounded cache(false, 400);
   Store& store = cache.driver.store();
