@@ -25,6 +25,7 @@ if(LIBRAFT_SANITIZE MATCHES undefined)
 endif()
 
 include(${CMAKE_CURRENT_SOURCE_DIR}/support/link_order.cmake)
+include(${CMAKE_CURRENT_SOURCE_DIR}/support/emulation.cmake)
 
 # Catch's main is compiled once, and so is its header, which takes longer to read than most tests.
 add_library(catch_main STATIC support/catch_main.cpp support/catch_header.cpp)
@@ -122,9 +123,13 @@ function(raft_register name)
   if(TARGET "${program}")
     set(program $<TARGET_FILE:${program}>)
   endif()
+  list(PREPEND TEST_COMMAND ${program})
+  emulate_programs(TEST_COMMAND)
+  if(CMAKE_CROSSCOMPILING_EMULATOR)
+    math(EXPR seconds "4 * ${seconds}")
+  endif()
   set(support ${PROJECT_SOURCE_DIR}/tests/support)
-  add_test(NAME ${test_prefix}${name}
-    COMMAND ${support}/run_test ${seconds} ${program} ${TEST_COMMAND})
+  add_test(NAME ${test_prefix}${name} COMMAND ${support}/run_test ${seconds} ${TEST_COMMAND})
   # ctest's own limit comes later, because it kills the test without a report.
   math(EXPR seconds "${seconds} + 30")
   # Catch2 ends with 0 when a name or tag matches no test.

@@ -1,6 +1,8 @@
 # Runs seeds 1 to 100 in BINARY, and keeps the hashes of their traces in a file. With OTHER, which must
-# be there: its first seeds have the same hashes, and the file serves unless BINARY is newer.
-set(compared 40)  # A seed takes ten times as long under a sanitizer.
+# be there: its first COMPARED seeds have the same hashes, and the file serves unless BINARY is newer.
+if(NOT DEFINED COMPARED)
+  set(COMPARED 40)  # A seed takes ten times as long under a sanitizer.
+endif()
 
 function(write_hashes binary last file)
   file(REMOVE ${file})
@@ -23,8 +25,8 @@ if(NOT DEFINED OTHER)
 elseif(NOT EXISTS ${OTHER})
   message(FATAL_ERROR "not built: ${OTHER}")
 endif()
-write_hashes(${OTHER} ${compared} ${others})
-file(STRINGS ${own} expected LIMIT_COUNT ${compared})
+write_hashes(${OTHER} ${COMPARED} ${others})
+file(STRINGS ${own} expected LIMIT_COUNT ${COMPARED})
 file(STRINGS ${others} found)
 if(NOT found STREQUAL expected)
   message(FATAL_ERROR "${OTHER} gives other traces: see ${own} and ${others}")
