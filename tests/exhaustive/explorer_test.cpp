@@ -112,6 +112,7 @@ TEST_CASE("a read covers all that was committed before it began", "[exhaustive][
   const std::string election = "--reduce off --proposals 1 --crashes 0 --timeouts-of-all 1 ";
   explore_all(election + "--reads 1 --changes 1", 300'000);
   explore_all(election + "--reads 2 --changes 0", 150'000);
+  explore_all(election + "--reads 1 --changes 0 --proposals 0 --crashes 1", 25'000);
 }
 
 // A vote for a log that lacks what the voter had acknowledged before it erased its own.

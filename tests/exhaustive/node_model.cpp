@@ -218,7 +218,8 @@ void NodeModel::carry_out(core::Ready ready, Reaction& reaction) {
     throw Violation("P2: a snapshot, although no log was ever shortened");
   }
   for (const core::Note& accusation : ready.accusations) {
-    if (accusation.kind == core::NoteKind::stranger_ignored) continue;
+    if (accusation.kind == core::NoteKind::stranger_ignored || bounds_.disk != DiskKind::honest)
+      continue;
     throw Violation(std::string("an honest peer is accused: ") + to_string(accusation.kind) +
                     " | " + core::describe(*core_));
   }
