@@ -61,17 +61,21 @@ raft_register(compat.same_code COMMAND ${python} -B ${CMAKE_CURRENT_SOURCE_DIR}/
 foreach(release ${releases} 42ea69a 9a52b7e 9ecf749)
   compat_test(examples.${release} examples examples.py ${CMAKE_CURRENT_BINARY_DIR} ${release})
 endforeach()
+# A build for another processor runs only its quick tier, and must open these samples too.
+if(CMAKE_CROSSCOMPILING)
+  set(samples_tier QUICK)
+endif()
 foreach(release ${releases})
   compat_test(library.${release} library.${ports_${release}}
-    opens_library.py $<TARGET_FILE:library_user> ${release} library)
+    opens_library.py $<TARGET_FILE:library_user> ${release} library ${samples_tier})
 endforeach()
 foreach(release b8cf9d4 9ee54bd 8814f5e c03c8b7 8d9fa19 c28e5aa)
   compat_test(groups.${release} library.${ports_${release}}
-    opens_library.py $<TARGET_FILE:groups_user> ${release} groups)
+    opens_library.py $<TARGET_FILE:groups_user> ${release} groups ${samples_tier})
 endforeach()
 foreach(release 9ee54bd 8814f5e c03c8b7 8d9fa19 c28e5aa)
   compat_test(marks.${release} library.${ports_${release}}
-    opens_library.py $<TARGET_FILE:groups_user> ${release} marks)
+    opens_library.py $<TARGET_FILE:groups_user> ${release} marks ${samples_tier})
 endforeach()
 
 # A sanitizer's runtime does not go with a preloaded library.
