@@ -472,7 +472,7 @@ Cache::Awaitable<> Cache::look_at_length(Access& access, Job& job, const Look& l
 
 // Reserves memory for the values that `command` will read. The size is an estimate, because other
 // writes may change the values before `command` is applied. If this node cannot read the values, it
-// assumes 1 MiB for each. During a snapshot's load it goes by the data that it had before.
+// assumes 1 MiB for each. While it loads a snapshot, it uses the mean size of its earlier values.
 Cache::Awaitable<> Cache::reserve_replies(Access& access, Job& job, const Command& command) {
   std::vector<Bytes> keys;
   for (const Operation& operation : command) {
