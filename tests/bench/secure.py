@@ -5,8 +5,9 @@
 
 TLS also protects the replication. The servers count the requests, and only once all connections are
 open, so the figures include no handshake. The four clusters take turns, and each figure is the
-median over the rounds, in requests per second. Valkey syncs every write on its primary, and waits
-until one replica has received it.
+median over the rounds, in requests per second. Each ratio is the median of the rounds' ratios, and
+their middle half follows it. Valkey syncs every write on its primary, and waits until one replica
+has received it.
 """
 import argparse
 import contextlib
@@ -132,16 +133,33 @@ def measure_valkey(programs: Path, running: peers.Running, load: Load, seconds: 
     return rate_on_open_connections(generator, load, counts, seconds)
 
 
+def ratio(rounds: list[list[float]], dividend: int, divisor: int) -> str:
+    low, median, high = statistics.quantiles(rates[dividend] / rates[divisor] for rates in rounds)
+    return f"{median:.2f} ({low:.2f} to {high:.2f})"
+
+
+def print_results(rounds: dict[str, list[list[float]]]) -> None:
+    print(f"{'':30}{'kvserver':>10}{'with TLS':>10}{'Valkey':>10}{'with TLS':>10}")
+    for name, rows in rounds.items():
+        print(f"{name:30}" + "".join(f"{statistics.median(each):10,.0f}" for each in zip(*rows)))
+    print(f"\n{'':30}{'kvserver, TLS / plain':>24}{'Valkey / kvserver':>24}{'both with TLS':>24}")
+    for name, rows in rounds.items():
+        pairs = [pair for pair in ((1, 0), (2, 0), (3, 1)) if pair[0] < len(rows[0])]
+        print(f"{name:30}" + "".join(f"{ratio(rows, *pair):>24}" for pair in pairs))
+
+
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__,
                                      formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("kvserver", type=os.path.abspath)
     parser.add_argument("valkey", type=os.path.abspath, help="the directory with valkey-server")
-    parser.add_argument("--rounds", type=int, default=3)
-    parser.add_argument("--seconds", type=float, default=2)
+    parser.add_argument("--rounds", type=int, default=15)
+    parser.add_argument("--seconds", type=float, default=1)
     parser.add_argument("--key-exchange", default="X25519",
                         help="a group of OpenSSL, which replaces the system's choice")
     args = parser.parse_args()
+    if args.rounds < 3:
+        parser.error("--rounds must be at least 3")
     programs = Path(args.valkey)
     peers.require(args.kvserver, "wrk",
                   *(f"{programs}/valkey-{name}" for name in ("server", "cli", "benchmark")))
@@ -153,7 +171,6 @@ def main() -> None:
         clusters = [stack.enter_context(LoadedCluster.running(
             args.kvserver, parent=".", tls=bool(token), token=token)) for token in tokens]
         valkeys = [stack.enter_context(peers.valkey(programs, token)) for token in tokens]
-        print(f"{'':30}{'kvserver':>10}{'with TLS':>10}{'Valkey':>10}{'with TLS':>10}")
         rounds: dict[str, list[list[float]]] = {name: [] for name in LOADS}
         for _ in range(args.rounds):
             for name, load in LOADS.items():  # The writes make the keys that the reads ask for.
@@ -162,8 +179,7 @@ def main() -> None:
                     rates += (measure_valkey(programs, each, load, args.seconds)
                               for each in valkeys)
                 rounds[name].append(rates)
-    for name, rows in rounds.items():
-        print(f"{name:30}" + "".join(f"{statistics.median(each):10,.0f}" for each in zip(*rows)))
+    print_results(rounds)
 
 
 if __name__ == "__main__":
