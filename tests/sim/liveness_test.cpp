@@ -1,5 +1,6 @@
 // Shows that each invariant of liveness fires: clusters in good order, and somebody who spoils what
 // is judged. A bound that nobody can miss would find nothing.
+#include <algorithm>
 #include <catch2/catch.hpp>
 #include <chrono>
 #include <functional>
@@ -83,6 +84,35 @@ TEST_CASE("V37 takes two nodes that cannot be dialled for partitioned", "[sim][l
     CHECK_FALSE(faults.cannot_dial_each_other({id}));
   }
   CHECK(faults.cannot_dial_each_other(followers));
+}
+
+TEST_CASE("V37 does not count a dead voter when it looks for a partition", "[sim][liveness]") {
+  using Kind = maintenance::LastingFaults::Kind;
+  Profile profile = profile_of(7);
+  profile.allowed = {Fault::crash, Fault::partition, Fault::one_way};
+  Yard yard(profile);
+  Stage stage(yard);
+  maintenance::LastingFaults faults(stage);
+  const NodeId dead{1};
+  const NodeId cut_off{2};
+  const NodeId well{3};
+  const auto needs_cut_off = [&](const std::vector<NodeId>& voters) {
+    Membership members = stage.members();
+    std::erase_if(members.members,
+                  [&](const Member& each) { return std::ranges::count(voters, each.id) == 0; });
+    return faults.quorum_needs({cut_off}, members);
+  };
+  faults.strike(dead, Kind::down);
+  faults.strike(cut_off, Kind::cut_off);
+  CHECK(needs_cut_off({dead, cut_off, well}));
+  CHECK_FALSE(needs_cut_off({cut_off, well, NodeId{4}}));
+  CHECK_FALSE(needs_cut_off({dead, well}));  // The leader can see that these have no quorum.
+
+  faults.strike(NodeId{6}, Kind::undialable);
+  faults.strike(NodeId{7}, Kind::undialable);
+  CHECK(faults.cannot_dial_each_other({dead, NodeId{6}, NodeId{7}}));
+  CHECK_FALSE(faults.cannot_dial_each_other({well, NodeId{6}, NodeId{7}}));
+  CHECK_FALSE(faults.cannot_dial_each_other({dead, NodeId{7}}));
 }
 
 TEST_CASE("a slow leader that hands over in the quiet phase is not A7", "[sim][liveness]") {

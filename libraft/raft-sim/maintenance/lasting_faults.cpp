@@ -4,6 +4,7 @@
 #include <array>
 #include <chrono>
 
+#include "core/quorum.hpp"
 #include "maintenance/maintenance.hpp"
 #include "sim/faults/damage.hpp"
 #include "storage/disk_space.hpp"
@@ -156,12 +157,9 @@ bool LastingFaults::is_well(NodeId id) const {
 }
 
 bool LastingFaults::is_silent(NodeId id) const {
-  const auto found = struck_.find(id);
-  if (found == struck_.end()) return false;
   // An `undialable` node accepts no connections, so it is silent unless it has dialled the leader.
   // It dials only a leader that its own membership lists. So the silence can be permanent.
-  if (found->second.kind == Kind::undialable) return !is_connected_with_leader(id);
-  return found->second.kind <= Kind::full;
+  return is_undialable(id) ? !is_connected_with_leader(id) : !can_vote(id);
 }
 
 bool LastingFaults::seems_to_have_room(NodeId id) const {
@@ -201,8 +199,17 @@ std::vector<NodeId> LastingFaults::cut_off_unseen() const {
   return ids;
 }
 
+bool LastingFaults::quorum_needs(const std::vector<NodeId>& cut_off,
+                                 const Membership& members) const {
+  const auto votes = [&](NodeId id) { return can_vote(id); };
+  const auto is_seen = [&](NodeId id) { return votes(id) || std::ranges::count(cut_off, id) > 0; };
+  return core::has_quorum(members, is_seen) && !core::has_quorum(members, votes);
+}
+
 bool LastingFaults::cannot_dial_each_other(const std::vector<NodeId>& ids) const {
-  return ids.size() > 1 && std::ranges::all_of(ids, [&](NodeId id) { return is_undialable(id); });
+  const auto voting = std::ranges::count_if(ids, [&](NodeId id) { return can_vote(id); });
+  return voting > 1 &&
+         voting == std::ranges::count_if(ids, [&](NodeId id) { return is_undialable(id); });
 }
 
 bool LastingFaults::needs_snapshot(NodeId id) const {
@@ -212,6 +219,10 @@ bool LastingFaults::needs_snapshot(NodeId id) const {
 
 bool LastingFaults::is_stranded(NodeId id) const {
   return is_undialable(stage_.leader()) && needs_snapshot(id);
+}
+
+bool LastingFaults::can_vote(NodeId id) const {
+  return !struck_.contains(id) || struck_.at(id).kind > Kind::full;
 }
 
 bool LastingFaults::is_undialable(NodeId id) const {

@@ -69,8 +69,10 @@ class LastingFaults {
   /// leader cannot notice such a fault. This happens if the leader's node was added after the
   /// partition began, so that the partition does not cover its links.
   std::vector<NodeId> cut_off_unseen() const;
-  /// Whether these are several nodes, of which none can be dialled. Each may still dial the leader,
-  /// which then cannot notice that they are partitioned.
+  /// Whether the members that can vote make a quorum only together with the nodes `cut_off`.
+  bool quorum_needs(const std::vector<NodeId>& cut_off, const Membership& members) const;
+  /// Whether several of these nodes can vote, and none of those can be dialled. Each may still dial
+  /// the leader, which then cannot notice that they are partitioned.
   bool cannot_dial_each_other(const std::vector<NodeId>& ids) const;
 
  private:
@@ -82,6 +84,8 @@ class LastingFaults {
   };
 
   bool damage(NodeId id);
+  /// False if the node is down or cut off, or if its disk is stalled or full.
+  bool can_vote(NodeId id) const;
   bool is_undialable(NodeId id) const;
   Duration time_to_notice() const;
   bool is_connected_with_leader(NodeId id) const;
