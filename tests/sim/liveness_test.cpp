@@ -115,6 +115,26 @@ TEST_CASE("V37 does not count a dead voter when it looks for a partition", "[sim
   CHECK_FALSE(faults.cannot_dial_each_other({dead, NodeId{7}}));
 }
 
+TEST_CASE("a copy that an earlier comparison is just confirming is not A7", "[sim][liveness]") {
+  Profile profile = profile_of(3, GENERATE(range<std::uint64_t>(1, 13)));
+  profile.group.integrity.compare = true;
+  profile.group.retention.trailing_entries = 2;
+  Yard yard(profile);
+  Stage stage(yard);
+  const NodeId copy = yard.follower();
+  maintenance::LastingFaults(stage).leave_behind(copy);
+  yard.its_operator.start(copy);
+  const auto has_ended = [&](NodeId id) {
+    return yard.world.works(id) && stage.status(id).counters.comparisons > 0;
+  };
+  const NodeId first = GENERATE(false, true) ? copy : yard.leader();
+  for (int left = 1'000'000; left > 0 && !has_ended(first); --left) yard.world.run_for(100us);
+  REQUIRE(has_ended(first));
+  REQUIRE(stage.status(copy).counters.snapshots_installed == 1);
+  yard.play(scenarios::compares);
+  CHECK(yard.violation() == "");
+}
+
 TEST_CASE("a slow leader that hands over in the quiet phase is not A7", "[sim][liveness]") {
   Profile profile = profile_of(3, GENERATE(range<std::uint64_t>(1, 13)));
   profile.machine_blocks = false;

@@ -68,6 +68,16 @@ std::vector<NodeId> marked(const World& world) {
   return ids;
 }
 
+/// Whether a comparison before entry `index` has ended on a node just before its status was
+/// `before`, or since then. That comparison may have confirmed a state whose marker file still
+/// existed at the time of `before`.
+bool ends_earlier_comparison(const Stage& stage, const Status& before, Index index) {
+  if (before.comparison && before.comparison->age < stage.timing.heartbeat) return true;
+  const Status now = stage.status(before.id);
+  const std::uint64_t expected = now.comparison && now.comparison->index == index ? 1 : 0;
+  return now.counters.comparisons > before.counters.comparisons + expected;
+}
+
 Stage::Outcome trust(Stage& stage, NodeId node, NodeId trusted) {
   return stage.call(node, [trusted](Replica& replica, const Answer& answer) {
     replica.trust_state(trusted, without_reply(answer));
@@ -247,7 +257,8 @@ void compares(Stage& stage) {
   stage.expect(trust(stage, node, stage.anyone()), is_on ? Errc::conflict : Errc::invalid_argument,
                "trust without a split");
   const Status before = stage.status(node);
-  std::vector<NodeId> copies = marked(stage.world);
+  std::vector<Status> marked_before;
+  for (const NodeId id : marked(stage.world)) marked_before.push_back(stage.status(id));
   const Stage::Outcome outcome = compare(stage, node);
   if (!is_on) {
     stage.expect(outcome, Errc::invalid_argument, "a comparison that is switched off");
@@ -262,7 +273,12 @@ void compares(Stage& stage) {
                 "A7", node_name(node) + " reports a comparison of equal states wrongly");
   stage.require(outcome.took <= comparison_time_max(stage, last.bytes), "V22",
                 "a comparison takes longer than its rate of hashing needs");
-  std::erase_if(copies, [&](NodeId id) { return std::ranges::count(last.absent, id) > 0; });
+  std::vector<NodeId> copies;
+  for (const Status& each : marked_before) {
+    const bool is_confirmed = ends_earlier_comparison(stage, each, last.index) &&
+                              std::ranges::count(last.copies, each.id) == 0;
+    if (!is_confirmed && std::ranges::count(last.absent, each.id) == 0) copies.push_back(each.id);
+  }
   // `last.copies` reports the nodes whose state came from a peer's snapshot and is not yet
   // confirmed by a comparison. It must match `copies`, the compared nodes that have a marker file.
   // Skip this check if any node has had a disk error, which may leave a stale marker file.
