@@ -76,7 +76,7 @@ set(release_tests
   "^(exhaustive_test|lint[.]analyser)$"
   "_same_traces_in_"
   "^tsan[.]system[.](crash|membership|session|retry|watch|stop|raft-port|token)$"
-  "^tsan[.](test_cluster_test[.]applications|storage_memory_map_test[.]one_thread)$"
+  "^tsan[.](test_cluster_test|shards_example|storage_memory_map_test[.]one_thread)"
   # They need older releases than the last.
   "^(compat[.](build|rolling)|promises[.]upgrade)[.](c412ef1|b8cf9d4|9ee54bd)"
   "^compat[.]converts[.](previous|crash)$"

@@ -25,7 +25,6 @@ endif()
 add_executable(shards EXCLUDE_FROM_ALL ${PROJECT_SOURCE_DIR}/libraft/examples/shards.cpp)
 target_link_libraries(shards PRIVATE libraft::raft libraft_flags)
 target_compile_options(shards PRIVATE ${test_options})
-add_dependencies(raft_tests shards)
 find_program(python python3 REQUIRED)
 raft_register(shards_example
   COMMAND ${python} -B ${CMAKE_CURRENT_SOURCE_DIR}/shards_example.py $<TARGET_FILE:shards>
