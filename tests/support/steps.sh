@@ -61,7 +61,7 @@ run_ctest() {
   # Three for each core, since tests with real servers mostly wait. ctest's own summary is left out.
   with_dependencies ctest --test-dir "$tested_tree" --parallel $((3 * $(nproc))) --output-on-failure \
     --no-tests=ignore --no-label-summary "$@" 2>&1 | tee -a "$notes"/{ctest,these} |
-    sed -uE '/^ +Start +[0-9]+: |^Internal ctest|^Test project/d; /^[0-9]+% tests passed, /,$d' ||
+    sed -uE '/^ +Start +[0-9]+: |^Internal ctest|^Test project/d; /^[0-9]+% tests passed/,$d' ||
     status=$?
   if [ -f "$log" ]; then
     lines_of_tests 'skipped: ' "$log" >>"$notes/skipped"
@@ -103,7 +103,7 @@ print_costs() {
 # repeat_failure NAME: the test's first complaint and its last lines, since CI may keep only the end
 # of a long log. ctest prints a failed test's output below its result.
 repeat_failure() {
-  awk -v name="$1" '/^ *[0-9]+\/[0-9]+ Test +#|^[0-9]+% tests passed, / { is_its = $4 == name }
+  awk -v name="$1" '/^ *[0-9]+\/[0-9]+ Test +#|^[0-9]+% tests passed/ { is_its = $4 == name }
     is_its && NF && !/^ +Start +[0-9]+: |^processor time: |^[-.=~]+$/' "$notes/ctest" >"$notes/output"
   printf '\n== output of %s\n' "$1"
   if [ "$(wc -c <"$notes/output")" -le 1500 ]; then
