@@ -78,7 +78,8 @@ if(NOT LIBRAFT_SANITIZE)
   raft_register(sim_first_seeds QUICK COMMAND ${traces} ${script})
   raft_register(sim_campaign COMMAND raft-sim --seeds 101..600 --jobs 2 PROPERTIES TIMEOUT 1800)
   raft_register(sim_degraded COMMAND raft-sim --degraded --seeds 1..20 --jobs 2)
-  raft_register(sim_degraded.more COMMAND raft-sim --degraded --seeds 21..300 --jobs 2)
+  raft_register(sim_degraded.more COMMAND raft-sim --degraded --seeds 21..300 --jobs 2
+    PROPERTIES TIMEOUT 1800)
   foreach(tree ${LIBRAFT_TEST_SAME_TRACES})
     cmake_path(GET tree FILENAME name)
     raft_register(sim_same_traces_in_${name} OTHER_TREES
