@@ -130,7 +130,8 @@ TEST_CASE_METHOD(Setting, "an unreadable parent stops no node", "[control][resto
   }
   fs::permissions(scratch / ".", fs::perms::all);
   // It may only be searched, as the home directory of another user.
-  fs::permissions(GENERATE(false, true) ? scratch / "." : in_parent, fs::perms{0111});
+  const auto search = fs::perms::owner_exec | fs::perms::group_exec | fs::perms::others_exec;
+  fs::permissions(GENERATE(false, true) ? scratch / "." : in_parent, search);
   ::setfsuid(65534);  // Root would read it all the same.
   const Result<Group*> started = node->start_group(options.group, std::make_unique<Counter>());
   ::setfsuid(::geteuid());
