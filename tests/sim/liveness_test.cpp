@@ -69,6 +69,13 @@ TEST_CASE("V38 does not expect a leader to know a silent voter's shortage", "[si
   }
 }
 
+Membership only(const Stage& stage, const std::vector<NodeId>& voters) {
+  Membership members = stage.members();
+  std::erase_if(members.members,
+                [&](const Member& each) { return std::ranges::count(voters, each.id) == 0; });
+  return members;
+}
+
 TEST_CASE("V37 takes two nodes that cannot be dialled for partitioned", "[sim][liveness]") {
   Profile profile = profile_of(3);
   profile.allowed = {Fault::one_way};
@@ -76,14 +83,15 @@ TEST_CASE("V37 takes two nodes that cannot be dialled for partitioned", "[sim][l
   Stage stage(yard);
   maintenance::LastingFaults faults(stage);
   const std::vector<NodeId> followers = stage.followers();
+  const Membership remaining = only(stage, followers);
   for (const NodeId id : followers) {
     faults.strike(id, maintenance::LastingFaults::Kind::undialable);
     yard.world.run_for(5s);
     const auto& peers = yard.world.node(followers.front()).process->host().connected();
-    CHECK(faults.cannot_dial_each_other(followers) == !peers.contains(followers.back()));
-    CHECK_FALSE(faults.cannot_dial_each_other({id}));
+    CHECK(faults.cannot_dial_each_other(remaining) == !peers.contains(followers.back()));
+    CHECK_FALSE(faults.cannot_dial_each_other(only(stage, {id})));
   }
-  CHECK(faults.cannot_dial_each_other(followers));
+  CHECK(faults.cannot_dial_each_other(remaining));
 }
 
 TEST_CASE("V37 does not count a dead voter when it looks for a partition", "[sim][liveness]") {
@@ -97,10 +105,7 @@ TEST_CASE("V37 does not count a dead voter when it looks for a partition", "[sim
   const NodeId cut_off{2};
   const NodeId well{3};
   const auto needs_cut_off = [&](const std::vector<NodeId>& voters) {
-    Membership members = stage.members();
-    std::erase_if(members.members,
-                  [&](const Member& each) { return std::ranges::count(voters, each.id) == 0; });
-    return faults.quorum_needs({cut_off}, members);
+    return faults.quorum_needs({cut_off}, only(stage, voters));
   };
   faults.strike(dead, Kind::down);
   faults.strike(cut_off, Kind::cut_off);
@@ -110,9 +115,12 @@ TEST_CASE("V37 does not count a dead voter when it looks for a partition", "[sim
 
   faults.strike(NodeId{6}, Kind::undialable);
   faults.strike(NodeId{7}, Kind::undialable);
-  CHECK(faults.cannot_dial_each_other({dead, NodeId{6}, NodeId{7}}));
-  CHECK_FALSE(faults.cannot_dial_each_other({well, NodeId{6}, NodeId{7}}));
-  CHECK_FALSE(faults.cannot_dial_each_other({dead, NodeId{7}}));
+  CHECK(faults.cannot_dial_each_other(only(stage, {dead, NodeId{6}, NodeId{7}})));
+  CHECK_FALSE(faults.cannot_dial_each_other(only(stage, {well, NodeId{6}, NodeId{7}})));
+  CHECK_FALSE(faults.cannot_dial_each_other(only(stage, {dead, NodeId{7}})));
+
+  faults.strike(NodeId{5}, Kind::down);
+  CHECK_FALSE(faults.cannot_dial_each_other(only(stage, {dead, NodeId{5}, NodeId{6}, NodeId{7}})));
 }
 
 TEST_CASE("a copy that an earlier comparison is just confirming is not A7", "[sim][liveness]") {

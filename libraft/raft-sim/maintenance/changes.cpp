@@ -135,9 +135,9 @@ class MemberChanger {
     stage_.require(is_excused || has_sound_member(), "V37", "no state is sound" + what);
     // Writes may stop if the change removed or demoted the leader, and too many of the remaining
     // voters are cut off, or cannot dial each other, to form a quorum.
-    const bool is_partitioned = !stage_.members().is_voter(leader) &&
-                                (faults_.quorum_needs(cut_off, stage_.members()) ||
-                                 faults_.cannot_dial_each_other(stage_.members().voters()));
+    const bool is_partitioned =
+        !stage_.members().is_voter(leader) && (faults_.quorum_needs(cut_off, stage_.members()) ||
+                                               faults_.cannot_dial_each_other(stage_.members()));
     stage_.require(is_excused || is_partitioned || goes_on, "V37", "writes stop" + what);
     return goes_on;
   }

@@ -206,9 +206,11 @@ bool LastingFaults::quorum_needs(const std::vector<NodeId>& cut_off,
   return core::has_quorum(members, is_seen) && !core::has_quorum(members, votes);
 }
 
-bool LastingFaults::cannot_dial_each_other(const std::vector<NodeId>& ids) const {
-  const auto voting = std::ranges::count_if(ids, [&](NodeId id) { return can_vote(id); });
-  return voting > 1 &&
+bool LastingFaults::cannot_dial_each_other(const Membership& members) const {
+  const auto votes = [&](NodeId id) { return can_vote(id); };
+  const std::vector<NodeId> ids = members.voters();
+  const auto voting = std::ranges::count_if(ids, votes);
+  return voting > 1 && core::has_quorum(members, votes) &&
          voting == std::ranges::count_if(ids, [&](NodeId id) { return is_undialable(id); });
 }
 

@@ -71,9 +71,9 @@ class LastingFaults {
   std::vector<NodeId> cut_off_unseen() const;
   /// Whether the members that can vote make a quorum only together with the nodes `cut_off`.
   bool quorum_needs(const std::vector<NodeId>& cut_off, const Membership& members) const;
-  /// Whether several of these nodes can vote, and none of those can be dialled. Each may still dial
-  /// the leader, which then cannot notice that they are partitioned.
-  bool cannot_dial_each_other(const std::vector<NodeId>& ids) const;
+  /// Whether the voters that can vote are several and make a quorum, but none can be dialled. Each
+  /// may still dial the leader, which then cannot notice that they are partitioned.
+  bool cannot_dial_each_other(const Membership& members) const;
 
  private:
   struct Struck {
