@@ -71,7 +71,7 @@ class LastingFaults {
   std::vector<NodeId> cut_off_unseen() const;
   /// Whether the members that can vote make a quorum only together with the nodes `cut_off`.
   bool quorum_needs(const std::vector<NodeId>& cut_off, const Membership& members) const;
-  /// Whether the voters that can vote are several and make a quorum, but none can be dialled. Each
+  /// Whether two or more voters can vote and make a quorum, but none of them can be dialled. Each
   /// may still dial the leader, which then cannot notice that they are partitioned.
   bool cannot_dial_each_other(const Membership& members) const;
 
