@@ -363,6 +363,8 @@ def a_backup_is_restored_and_a_split_settled(kvctl: Kvctl, cluster: Cluster) -> 
         kvctl(f"{HEALTHY} {there}")
         await_verdict(kvctl, cluster, f"{first.http} is not in the cluster of .*",
                       f"--urls={urls([*cluster.nodes, first])}")
+        # A node that starts with an unconfirmed copy compares it, and would find the split itself.
+        pair.wait(lambda: not any(second.data.glob("snapshots/*.copy")), "node 2 is confirmed")
         second.stop()
         second.falsify_snapshots(b"the-right-value", b"the-wrong-value")
         second.start()

@@ -51,7 +51,7 @@ class Kvctl:
 
     def __call__(self, line: str, *more: str | bytes, **options: Any) -> bytes:
         code, output, errors = self.run(line, *more, **options)
-        same((line, code, errors), (line, 0, b""))
+        expect(code == 0 and not errors, f"{line}: {code}, {output!r:.900} and {errors!r:.900}")
         return output
 
     def json(self, line: str, *more: str | bytes) -> list[Any]:
