@@ -12,6 +12,7 @@ set(ports_c80228f 8814f5e)
 set(ports_42ea69a c03c8b7)
 set(ports_9a52b7e 8814f5e)
 set(ports_9ecf749 c03c8b7)
+set(ports_78ad507 8814f5e)
 
 # compat_program(NAME SOURCE LIBRARY...) makes a program of a user of the library. Those that include
 # <libraft/raft.hpp> share it precompiled; in the others it would hide a missing include.
@@ -49,7 +50,7 @@ raft_test(compat_test USES libraft::raft libraft::sim
   SOURCES interface_test.cpp interface_b8cf9d4_test.cpp interface_9ee54bd_test.cpp
           interface_8814f5e_test.cpp interface_c03c8b7_test.cpp interface_8d9fa19_test.cpp
           interface_c28e5aa_test.cpp interface_c80228f_test.cpp interface_42ea69a_test.cpp
-          interface_9a52b7e_test.cpp interface_9ecf749_test.cpp
+          interface_9a52b7e_test.cpp interface_9ecf749_test.cpp interface_78ad507_test.cpp
           examples/c28e5aa/frameworks/with_catch2.cpp)
 raft_test(compat_core_test USES libraft::core
   SOURCES core_9ee54bd_test.cpp core_8814f5e_test.cpp core_c03c8b7_test.cpp)
@@ -58,7 +59,7 @@ compat_program(library_user library_user.cpp libraft::raft)
 compat_program(groups_user groups_user.cpp libraft::raft)
 include(${CMAKE_CURRENT_SOURCE_DIR}/examples.cmake)
 raft_register(compat.same_code COMMAND ${python} -B ${CMAKE_CURRENT_SOURCE_DIR}/same_code_test.py)
-foreach(release ${releases} 42ea69a 9a52b7e 9ecf749)
+foreach(release ${releases} 42ea69a 9a52b7e 9ecf749 78ad507)
   compat_test(examples.${release} examples examples.py ${CMAKE_CURRENT_BINARY_DIR} ${release})
 endforeach()
 # A build for another processor runs only its quick tier, and must open these samples too.
@@ -93,13 +94,13 @@ endif()
 add_dependencies(compat_programs kvserver)
 set(server $<TARGET_FILE:kvserver>)
 
-foreach(release ${releases} c80228f 42ea69a 9a52b7e 9ecf749)
+foreach(release ${releases} c80228f 42ea69a 9a52b7e 9ecf749 78ad507)
   compat_test(opens.${release} stored.${ports_${release}} opens.py QUICK ${server} ${release})
 endforeach()
-# The checks of 9ecf749 include all those from c412ef1 on, and one of them starts a stored node.
+# The checks of 78ad507 include all those from c412ef1 on, and one of them starts a stored node.
 compat_test(surface.aa8bf2e own surface.py ${server} aa8bf2e)
-compat_test(surface.9ecf749 stored.b8cf9d4 surface.py ${server} 9ecf749)
-compat_test(kvctl.9ecf749 own kvctl_surface.py ${server} $<TARGET_FILE:kvctl>)
+compat_test(surface.78ad507 stored.b8cf9d4 surface.py ${server} 78ad507)
+compat_test(kvctl.78ad507 own kvctl_surface.py ${server} $<TARGET_FILE:kvctl>)
 
 # The program in C++ gets a copy of cache.hpp alone, and no library but those that the manual names.
 set(clients ${PROJECT_SOURCE_DIR}/kvserver/clients)
@@ -149,19 +150,19 @@ endfunction()
 compat_rolling(c412ef1 rocksdb)
 compat_rolling(b8cf9d4 memory)
 compat_rolling(9ee54bd memory rocksdb)
-compat_rolling(9ecf749 memory rocksdb)
+compat_rolling(78ad507 memory rocksdb)
 foreach(store memory rocksdb)
-  compat_test(mixed.9ecf749.${store} own
-    mixed.py ${server} 9ecf749 ${CMAKE_CURRENT_BINARY_DIR}/9ecf749/kvserver ${store})
-  set_property(TEST ${test_prefix}compat.mixed.9ecf749.${store} PROPERTY FIXTURES_REQUIRED 9ecf749)
+  compat_test(mixed.78ad507.${store} own
+    mixed.py ${server} 78ad507 ${CMAKE_CURRENT_BINARY_DIR}/78ad507/kvserver ${store})
+  set_property(TEST ${test_prefix}compat.mixed.78ad507.${store} PROPERTY FIXTURES_REQUIRED 78ad507)
 endforeach()
 if(TARGET operated_program)
-  compat_test(raftctl.9ecf749 own raftctl_surface.py
-    $<TARGET_FILE:libraft_raftctl> $<TARGET_FILE:operated_program> ${CMAKE_CURRENT_BINARY_DIR}/9ecf749)
-  compat_test(deleted_group.9ecf749 own deleted_group.py
-    $<TARGET_FILE:operated_program> ${CMAKE_CURRENT_BINARY_DIR}/9ecf749/operated_program)
-  set_property(TEST ${test_prefix}compat.raftctl.9ecf749 ${test_prefix}compat.deleted_group.9ecf749
-    PROPERTY FIXTURES_REQUIRED 9ecf749)
+  compat_test(raftctl.78ad507 own raftctl_surface.py
+    $<TARGET_FILE:libraft_raftctl> $<TARGET_FILE:operated_program> ${CMAKE_CURRENT_BINARY_DIR}/78ad507)
+  compat_test(deleted_group.78ad507 own deleted_group.py
+    $<TARGET_FILE:operated_program> ${CMAKE_CURRENT_BINARY_DIR}/78ad507/operated_program)
+  set_property(TEST ${test_prefix}compat.raftctl.78ad507 ${test_prefix}compat.deleted_group.78ad507
+    PROPERTY FIXTURES_REQUIRED 78ad507)
 endif()
 compat_test(converts.previous stored.aa8bf2e
   converts.py previous ${server} ${CMAKE_CURRENT_BINARY_DIR}/c412ef1/kvserver)

@@ -1,8 +1,9 @@
 #!/usr/bin/env -S python3 -B
-"""deleted_group.py PROGRAM EARLIER: does an earlier release open a directory with a deleted group?
+"""deleted_group.py PROGRAM EARLIER: does a group stay deleted across releases?
 
-Both are builds of operated_program. Three nodes delete one of their three groups, and are all
-downgraded. The other two groups must serve, and after the next upgrade the id must stay refused.
+Both are builds of operated_program. Three nodes of the earlier release delete one of their three
+groups. After an upgrade and a downgrade, the other two groups must serve, and the id must stay
+refused.
 """
 import os
 import subprocess
@@ -47,7 +48,7 @@ def main(program, earlier):
     with scratch() as folder:
         nodes = {id: Console(folder, f"node-{id}", PATIENCE) for id in (1, 2, 3)}
         members = [f"{id}={HOST}:{port}" for id, port in zip(nodes, take_ports(3))]
-        run_all(nodes, program, members)
+        run_all(nodes, earlier, members)
         write_to_both_groups(nodes, 1)
         for node in nodes.values():
             answers(node, PLACE, "ok")
@@ -56,13 +57,11 @@ def main(program, earlier):
         for node in nodes.values():
             answers(node, "delete", "ok")
 
-        run_all(nodes, earlier, members)
-        write_to_both_groups(nodes, 2)
-
-        run_all(nodes, program, members)
-        write_to_both_groups(nodes, 3)
-        for node in nodes.values():
-            answers(node, PLACE, "was deleted on this node")
+        for number, release in enumerate((program, earlier), 2):
+            run_all(nodes, release, members)
+            write_to_both_groups(nodes, number)
+            for node in nodes.values():
+                answers(node, PLACE, "was deleted on this node")
 
 
 if __name__ == "__main__":

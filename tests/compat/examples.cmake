@@ -154,3 +154,5 @@ frozen_example(9ecf749_ledger examples/9ecf749/ledger/main.cpp TODAY ledger
 frozen_example(9ecf749_map_node examples/9ecf749/map_node.cpp TODAY map_node USES libraft::raft)
 frozen_example(9ecf749_simulate_map examples/9ecf749/simulate_map.cpp
   TODAY simulate_map USES libraft::sim libraft::raft)
+
+frozen_example(78ad507_shards examples/78ad507/shards.cpp TODAY shards USES libraft::raft)

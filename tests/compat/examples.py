@@ -86,17 +86,23 @@ def main(programs, release, folder):
         feed = "ann has ticket 1\nmissed some; 1001 tickets are drawn\neve has ticket 1002\n"
         check(start("change_feed"), feed, "ann\n" + "crowd " * 1000 + "\neve\n")
 
-    def check_rocksdb_node_and_shards():
-        counters, shards = (tempfile.mkdtemp(dir=folder) for _ in range(2))
+    def check_rocksdb_node():
+        counters = tempfile.mkdtemp(dir=folder)
         for run in (1, 2):
             node = start("rocksdb_node", "1", "127.0.0.1:0", "new", cwd=counters)
             check(node, f"{5 * run}\n1\n1\n", "add kept 5\nadd brief 1\ndel brief\n")
+
+    def check_shards():
+        shards = tempfile.mkdtemp(dir=folder)
         for wanted, commands in (
             ("ok\nok\n1\n", "place users 1\nput users ada 36\ngroups\n"),
             ("= 36\nok\nno such shard\n", "get users ada\ndrop users\nget users ada\n"),
         ):
             check(start("shards", "1", MEMBERS[0], cwd=shards), wanted, commands)
 
+    if release == "78ad507":
+        check_shards()
+        return
     if release == "9ecf749":
         check_ledger()
         counters = tempfile.mkdtemp(dir=folder)
@@ -107,7 +113,8 @@ def main(programs, release, folder):
         return
     if release == "9a52b7e":
         check_change_feed()
-        check_rocksdb_node_and_shards()
+        check_rocksdb_node()
+        check_shards()
         with scratch(folder) as own:
             tutorial = os.path.abspath(f"{programs}/{release}_tutorial_main")
             one, two, _ = (Console(own, f"node-{n}", 120).start(tutorial, n) for n in "123")
@@ -150,7 +157,8 @@ def main(programs, release, folder):
     if release == "b8cf9d4":
         for run in (1, 2):
             check(start("readme"), f"{run}\n")
-        check_rocksdb_node_and_shards()
+        check_rocksdb_node()
+        check_shards()
         for name, seeds in (("simulate_an_upgrade", "1..3"), ("simulate_rocksdb", "1..2")):
             expect(output(start(name, seeds)), f"{name} printed nothing")
         return

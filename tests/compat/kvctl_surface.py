@@ -1,5 +1,5 @@
 #!/usr/bin/env -S python3 -B
-"""kvctl_surface.py KVSERVER KVCTL: does a script for the kvctl of release 9ecf749 still work?
+"""kvctl_surface.py KVSERVER KVCTL: does a script for the kvctl of release 78ad507 still work?
 
 Uses each command, option, variable and exit code, on two nodes with TLS and tokens. Further JSON
 fields, further lines after a message, and anything on the standard error never fail a check.

@@ -63,7 +63,8 @@ KEY_OVERHEAD = 128  # A key with a ttl counts this and its own length twice.
 COST = 1024  # Of each evictable key, against MAX_DATA.
 # A release's stored clusters of kvserver take 80 ports from this one on.
 FIRST_PORTS = {"8814f5e": 24700, "c03c8b7": 24780, "8d9fa19": 24700, "c28e5aa": 24780,
-               "c80228f": 24700, "42ea69a": 24780, "9a52b7e": 24700, "9ecf749": 24780}
+               "c80228f": 24700, "42ea69a": 24780, "9a52b7e": 24700, "9ecf749": 24780,
+               "78ad507": 24700}
 
 
 def text(data):

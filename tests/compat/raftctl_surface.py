@@ -1,8 +1,8 @@
 #!/usr/bin/env -S python3 -B
-"""raftctl_surface.py RAFTCTL PROGRAM FOLDER: does a script for the raftctl of 9ecf749 still work?
+"""raftctl_surface.py RAFTCTL PROGRAM FOLDER: does a script for the raftctl of 78ad507 still work?
 
 PROGRAM is today's operated_program, and FOLDER has both programs of the last release. The script
-uses every command, flag and exit code of 9ecf749, with each release's tool on the other's nodes.
+uses every command, flag and exit code of 78ad507, with each release's tool on the other's nodes.
 """
 import os
 import re
@@ -20,7 +20,7 @@ WAIT = f"--wait={PATIENCE}s"
 METRICS = ("raft_leader_id 1", "raft_executor_stalled 0", "raft_snapshot_failing 0",
            "raft_version_held_back 0", 'raft_cluster_version{part="machine"} 1',
            'raft_member_accepted_version{peer="1",part="machine"} 1',
-           "raft_certificate_end_seconds ")
+           "raft_certificate_end_seconds ", "raft_groups_not_running 0")
 
 
 class Script:
@@ -56,8 +56,8 @@ class Script:
     def operate_one_node(self):
         expect(self.start(1).ask("count") == "1", "the node does not count")
         self.awaits(0, "status 1")
-        for line in ("status 1", f"status 1 {WAIT}", "metrics 1", "snapshot 1", "backup 1 saved",
-                     "backup 1 saved --stale"):
+        for line in ("status 1", f"status 1 {WAIT}", f"status 1 {WAIT} --healthy", "metrics 1",
+                     "snapshot 1", "backup 1 saved", "backup 1 saved --stale"):
             self.exits(0, line)
             self.exits(0, f"{line} --group=0")
         for line in ("--help", "--version", "reload-tls 1", "inspect saved"):
@@ -68,6 +68,7 @@ class Script:
         self.exits(1, "remove 1 9")
         self.exits(1, "recover 1 --id=1 --yes")
         self.exits(2, "remove 1 x")
+        self.exits(2, "status 1 --healthy")
         self.exits(4, "status 2")
         self.exits(4, "status 2 --wait=0s")
         self.exits(1, "status 1 --wait=0s --group=9")
@@ -95,6 +96,7 @@ class Script:
         self.nodes[3].stop(kill=True)
         self.awaits(0, "status 1", r"\n  3 .* AWAY")
         self.exits(0, f"status 1 {WAIT}")
+        self.exits(1, "status 1 --wait=0s --healthy")
         self.exits(0, "remove 1 3 --group=0")
 
     def operate_stopped_nodes(self):
@@ -121,19 +123,12 @@ class Script:
                 self.nodes[1].stop(kill=True)
             expect(tool.wait(PATIENCE) == 3, f"an unknown outcome exits with {tool.returncode}")
 
-    def ask_for_later_things(self):
-        done = self.run("status 1 --wait=1h --healthy")
-        expect(done.returncode == 1 and "too old" in done.stderr and "--healthy" in done.stderr,
-               f"{done}")
-
 
 def main(raftctl, program, earlier):
     for tool, node in ((f"{earlier}/raftctl", program), (raftctl, f"{earlier}/operated_program")):
         with scratch() as folder:
             script = Script(folder, tool, node)
             script.operate_one_node()
-            if node != program:
-                script.ask_for_later_things()
             script.operate_three_nodes()
             script.operate_stopped_nodes()
             script.lose_the_outcome()

@@ -23,13 +23,13 @@ endforeach()
 # The checker with all that this tree has built. tests/compat builds the earlier releases.
 set(releases ${CMAKE_CURRENT_BINARY_DIR}/../compat)
 set(check ${CMAKE_CURRENT_BINARY_DIR}/check)
-set(words ${run}/check.py $<TARGET_FILE:kvserver> ${shims} --previous=${releases}/9ecf749/kvserver)
+set(words ${run}/check.py $<TARGET_FILE:kvserver> ${shims} --previous=${releases}/78ad507/kvserver)
 list(JOIN words "' '" words)
 file(GENERATE OUTPUT ${check} CONTENT "#!/bin/sh\nexec '${words}' \"$@\"\n"
   FILE_PERMISSIONS OWNER_READ OWNER_WRITE OWNER_EXECUTE)
 
 raft_register(promises.upgrade COMMAND ${check} --store=mixed --seed=1 --only comparison restore
-  PROPERTIES FIXTURES_REQUIRED 9ecf749)
+  PROPERTIES FIXTURES_REQUIRED 78ad507)
 # These releases run only older cluster versions, so the version rises and the release is refused.
 foreach(release b8cf9d4 9ee54bd)
   raft_register(promises.upgrade.${release} COMMAND ${check} --store=mixed --seed=1
