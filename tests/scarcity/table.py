@@ -6,11 +6,11 @@ import dataclasses
 import itertools
 import os
 import random
-import subprocess
 import sys
 import time
 
-from rig.checks import PATIENCE, expect, run_cases, skip, wait_for
+from rig.checks import PATIENCE, expect, run_cases, wait_for
+from rig.mounts import enter_mount_namespace
 from rig.process import Process, last_lines, scratch
 from subjects import MIB, Disk, Servers, Shards, bytes_written, is_merging
 
@@ -246,12 +246,7 @@ def case_of(row):
 
 
 def main():
-    if "SCARCITY_UNSHARED" not in os.environ:
-        unshare = ["unshare", "--mount", *(["--map-root-user"] if os.geteuid() else [])]
-        if subprocess.run([*unshare, "true"]).returncode != 0:
-            return skip("there is no mount namespace for the small disks")
-        os.execvpe("unshare", [*unshare, sys.executable, "-B", *sys.argv],
-                   {**os.environ, "SCARCITY_UNSHARED": "1"})
+    enter_mount_namespace()
     programs = [os.path.abspath(path) for path in sys.argv[1:4]]
     return run_cases([case_of(row) for row in TABLE], programs, sys.argv[4:])
 
