@@ -76,6 +76,8 @@ has() { command -v "$1" || { echo "skipped: $1 is missing" && false; }; }
 for unit in kvserver@.service kvserver-replace@.service; do
   sed "s#/usr/local/bin/kvserver#$SERVER#" "$ops/$unit" >$unit
   grep -qx SyslogLevel=err $unit  # For errors that precede the log.
+  # A mount point above a listed path counts too.
+  for name in log kv snapshots; do grep -qE "^RequiresMountsFor=.*node-%i/$name( |$)" $unit; done
   if has systemd-analyze; then
     systemd-analyze verify "$PWD/$unit"
     systemd-analyze security --offline=yes --threshold=20 --no-pager "$PWD/$unit" >security
