@@ -27,6 +27,12 @@ TEST_CASE("the reserve takes up space until it is given up", "[storage][space]")
   CHECK(space.give_up_reserve());
 }
 
+// Would catch: a node on ramfs that refuses every write. Like ramfs, procfs reports no blocks.
+TEST_CASE("a file system that reports no size is not full", "[storage][space]") {
+  CHECK(storage::free_bytes("/proc") == storage::free_bytes("/no/such/folder"));
+  CHECK(storage::free_bytes("/proc") > reserve_bytes);
+}
+
 // Would catch: a second reserve beside the first, or one that nobody gives up any more.
 TEST_CASE("the next life takes over the reserve", "[storage][space]") {
   TemporaryFolder folder;
