@@ -17,6 +17,7 @@
 #include <utility>
 #include <vector>
 
+#include <libraft/detail/ignored_files.hpp>
 #include "kvserver/input/paths.hpp"
 #include "kvserver/process/exit_code.hpp"
 
@@ -89,8 +90,7 @@ std::vector<fs::path> node_files_in(const fs::path& folder, std::error_code& err
   std::vector<fs::path> files;
   for (fs::directory_iterator at(folder, error), end; !error && at != end; at.increment(error)) {
     const std::string name = at->path().filename();
-    if (name == "lost+found" || name.starts_with('.') || name.starts_with("replaced-")) continue;
-    if (name == "reserve") continue;  // It holds no data, and the next node can use it.
+    if (raft::detail::is_ignored_file(name)) continue;
     files.insert(name == "CURRENT" ? files.begin() : files.end(), at->path());
   }
   return files;
@@ -161,8 +161,7 @@ FolderContent content_of(const std::string& path) {
     const std::string name = entry.path().filename().native();
     if (is_ours(name) && is_unused_disk(entry.path())) continue;
     if (is_ours(name)) return FolderContent::data;
-    // A new volume has "lost+found", or something hidden.
-    if (name != "lost+found" && name.front() != '.') content = FolderContent::other_files;
+    if (!raft::detail::is_ignored_file(name)) content = FolderContent::other_files;
   }
   return content;
 }

@@ -20,3 +20,8 @@ set(obey ${python} -B ${CMAKE_CURRENT_SOURCE_DIR}/obedient_operator.py
   $<TARGET_FILE:libraft_raftctl> $<TARGET_FILE:operated_program>)
 raft_register(control.advice COMMAND ${obey})
 raft_register(control.advice.all COMMAND ${obey} --all PROPERTIES TIMEOUT 1800)
+if(TARGET kvserver)
+  raft_register(control.own_disks
+    COMMAND ${python} -B ${CMAKE_CURRENT_SOURCE_DIR}/own_disks.py
+      $<TARGET_FILE:libraft_raftctl> $<TARGET_FILE:operated_program> $<TARGET_FILE:kvserver>)
+endif()

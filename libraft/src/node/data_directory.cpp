@@ -1,9 +1,11 @@
 #include "node/data_directory.hpp"
 
+#include <algorithm>
 #include <filesystem>
 #include <random>
 #include <utility>
 
+#include <libraft/detail/ignored_files.hpp>
 #include "legacy/conversion.hpp"
 #include "legacy/folder_switch.hpp"
 #include "replica/host/erasure.hpp"
@@ -20,7 +22,7 @@ Result<bool> has_files(const std::string& folder) {
   if (!files && files.code() == Errc::data_missing) return false;
   const auto names = files ? (*files)->list() : files.error();
   if (!names) return names.error();
-  return !names->empty();
+  return !std::ranges::all_of(*names, detail::is_ignored_file);
 }
 
 }  // namespace
