@@ -95,8 +95,8 @@ class Store {
   /// and then returns `erased_at_once`. Errors as get().
   Result<std::size_t> keys_to_erase(BytesView prefix) const;
 
-  /// How much of State::bytes eviction could free, without the keys that `command` names. It stops
-  /// counting at `enough`. Errors as get().
+  /// How much of State::bytes eviction could free, without the keys that `command` names. It may
+  /// stop counting at `enough`. Errors as get().
   Result<std::uint64_t> evictable_bytes(std::uint64_t enough, const Command& command) const;
   /// See Machine::pinned_growth().
   std::uint64_t pinned_growth() const { return machine_.pinned_growth(); }
@@ -127,6 +127,7 @@ class Store {
  private:
   Store(std::unique_ptr<raft::OrderedMap> map, std::size_t history_bytes);
 
+  Result<std::uint64_t> queued_bytes_without(const Command& command, const State& known) const;
   Result<void> get_records(std::span<const Bytes> records, Glance* glance,
                            const raft::OrderedMap::Visitor& visit) const;
   bool take_state(BytesView bytes, Result<State>& known) const;

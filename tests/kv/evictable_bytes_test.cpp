@@ -70,7 +70,8 @@ TEST_CASE("the evictable bytes are those of the items, across upgrades", "[kv][e
 // Catches a count that takes each value for empty, and so passes over many more keys than it needs.
 TEST_CASE("counting evictable bytes reads one record for each key that it needs", "[kv][evict]") {
   Bounded cache(true, 400);
-  cache.fill(0, 400);
+  cache.fill(0, 399);
+  cache.put("in its last minute", 30s);
   const std::uint64_t keys = GENERATE(20U, 150U);
   rocksdb::SetPerfLevel(rocksdb::kEnableCount);
   rocksdb::PerfContext& counts = *rocksdb::get_perf_context();
@@ -79,6 +80,37 @@ TEST_CASE("counting evictable bytes reads one record for each key that it needs"
   CHECK(counts.prev_on_memtable_count >= keys - 1);
   CHECK(counts.prev_on_memtable_count <= keys + 2);
   CHECK(counts.get_from_memtable_count == 0);
+}
+
+// Catches a search that steps backwards over the tombstone of each renewal.
+TEST_CASE("counting evictable bytes passes over no tombstone while no key is in its last minute",
+          "[kv][evict]") {
+  Bounded cache(true, 400);
+  cache.fill(0, 400, 1h);
+  for (int renewal = 0; renewal < 200; ++renewal) {
+    cache.time += 1ms;
+    cache.put("session", 24h);
+  }
+  rocksdb::SetPerfLevel(rocksdb::kEnableCount);
+  rocksdb::PerfContext& counts = *rocksdb::get_perf_context();
+  counts.Reset();
+  const Command command = test::put_command(name(399), "");
+  CHECK(cache.driver.store().evictable_bytes(50 * key_cost, command).value() >= 50 * key_cost);
+  CHECK(counts.prev_on_memtable_count == 0);
+}
+
+// Catches a count that trusts the totals of the eviction queues, which keep such keys.
+TEST_CASE("queued keys stop counting as evictable when their last minute begins", "[kv][evict]") {
+  Bounded cache(GENERATE(false, true), 400);
+  const Store& store = cache.driver.store();
+  cache.fill(0, 600, 2min);
+  cache.put("lasting", 1h);
+  cache.time += 1min - 1ns;
+  cache.apply({});
+  CHECK(store.evictable_bytes(10 * key_cost, {}).value() >= 10 * key_cost);
+  cache.time += 1ns;
+  cache.apply({});
+  CHECK(store.evictable_bytes(10 * key_cost, {}).value() == key_cost);
 }
 
 }  // namespace
