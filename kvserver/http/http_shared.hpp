@@ -41,7 +41,9 @@ struct HttpShared {
   std::shared_ptr<Mailbox> from_service;
   HttpTls tls{};  ///< The TLS context for new connections.
   bool is_draining = false;
-  Clock::time_point now = Clock::now();  ///< Cached time, refreshed by a periodic timer.
+  /// The time of the last sweep. No deadline may begin at it: after a pause of the process, the
+  /// sockets are served before the next sweep, which would hold the pause against their clients.
+  Clock::time_point now = Clock::now();
   Clock::time_point previous_now = now;  ///< What `now` was before its last refresh.
   std::string common_fields{};           ///< The header lines that every reply has.
   std::uint64_t next_request_id = 0;

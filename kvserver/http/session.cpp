@@ -35,7 +35,7 @@ class Session final : public HttpSession,
         is_spare_(is_spare),
         executor_(socket.get_executor()),
         socket_(std::move(socket), *shared_),
-        since_(shared_->now) {}
+        since_(opened_) {}
 
   void start() {
     pipeline_ = std::make_shared<Pipeline>(*shared_, run_, weak_from_this(), socket_.peer());
@@ -67,7 +67,7 @@ class Session final : public HttpSession,
     if (phase_ != Phase::streaming) return;
     const Exchange& exchange = *(*run_)[replied_ - 1];
     if (!part.empty()) append_part(socket_.output(), part, exchange.is_http_1_0);
-    if (!part.empty() || more == BodyStream::More::never) since_ = shared_->now;
+    if (!part.empty() || more == BodyStream::More::never) since_ = Clock::now();
     if (more == BodyStream::More::broken) return close();
     must_resume_ = true;
     if (more == BodyStream::More::later) return advance();
@@ -142,7 +142,7 @@ class Session final : public HttpSession,
       if (!socket_.is_sending()) linger();
     }
     if (phase_ == Phase::lingering) {
-      if (!socket_.input().empty()) since_ = shared_->now;
+      if (!socket_.input().empty()) since_ = Clock::now();
       socket_.consume(socket_.input().size());
       if (socket_.input_error() && !socket_.is_sending()) socket_.close();
     }
@@ -173,7 +173,7 @@ class Session final : public HttpSession,
 
   // Submits the requests that have arrived completely, or asks for more input.
   void read_run() {
-    if (is_resting_ && ends_rest(socket_.input())) since_ = shared_->now;
+    if (is_resting_ && ends_rest(socket_.input())) since_ = Clock::now();
     const std::size_t held = socket_.input().size();
     while (read_request()) {
       if (!run_->empty()) next_->pipelined.set(1);
@@ -245,7 +245,7 @@ class Session final : public HttpSession,
 
   // All earlier requests are answered by now, so an interim reply stands in its place.
   void await_body() {
-    body_pace_.begin(shared_->now, 0);
+    body_pace_.begin(Clock::now(), 0);
     if (next_->reader.expects_continue() && !next_->is_http_1_0) {
       socket_.output() += "HTTP/1.1 100 Continue\r\n\r\n";
     }
@@ -308,7 +308,7 @@ class Session final : public HttpSession,
 
   void reply(Exchange& exchange) {
     using Outcome = Exchange::Outcome;
-    since_ = shared_->now;
+    since_ = Clock::now();
     if (exchange.outcome == Outcome::abandoned) {
       phase_ = Phase::ending;
       return;
@@ -393,7 +393,7 @@ class Session final : public HttpSession,
   void linger() {
     if (socket_.is_closed()) return;
     phase_ = Phase::lingering;
-    since_ = ended_ = shared_->now;
+    since_ = ended_ = Clock::now();
     unended_.set(0);
     socket_.shut_down();
   }
