@@ -16,10 +16,11 @@ using raft::detail::label;
 using raft::detail::peer_label;
 
 void versions(Page& page, const raft::Status& status) {
-  page.gauge("kv_cluster_version", "The cluster version in force.", status.version.machine);
+  page.gauge("kv_cluster_version", "The current cluster version.", status.version.machine);
   page.gauge("kv_max_version", "The newest cluster version that this node can run.",
              machine_version);
-  page.family("kv_member_max_version", "gauge", "The same of each connected member.");
+  page.family("kv_member_max_version", "gauge",
+              "The newest cluster version that each connected member can run.");
   for (const raft::MemberVersion& member : status.member_versions) {
     if (member.newest) page.sample(std::uint64_t{member.newest->machine}, peer_label(member.id));
   }
@@ -40,16 +41,19 @@ void http_state(Page& page, const HttpCounters& http) {
   page.gauge("kv_http_connections", "Open client connections.", http.connections_open);
   page.counter("kv_http_connections_accepted_total", "Client connections accepted.",
                http.connections_accepted);
-  page.family("kv_http_connections_closed_total", "counter", "Client connections cut, by reason.");
+  page.family("kv_http_connections_closed_total", "counter",
+              "Client connections that the server closed, by reason.");
   page.sample(http.connections_refused, label("reason", "limit"));
   page.sample(http.connections_idle, label("reason", "idle"));
   page.sample(http.connections_slow, label("reason", "slow"));
-  page.gauge("kv_http_body_bytes_inflight", "Request bodies held in memory.",
+  page.gauge("kv_http_body_bytes_inflight", "Bytes of request bodies that are held in memory.",
              http.body_bytes_inflight);
   page.gauge("kv_certificate_end_seconds",
-             "When the first certificate in this node's chain expires; 0: it has none.",
+             "The earliest expiry (Unix time) among this node's certificates and their CAs; 0 "
+             "without TLS.",
              http.certificate.time);
-  page.gauge("kv_files_unusable", "1 while a changed file would stop this node's next start.",
+  page.gauge("kv_files_unusable",
+             "1 if this node's next start would fail because of its settings or files.",
              http.has_unusable_files);
   page.counter("kv_http_bytes_received_total", "Bytes received from clients.", http.bytes_received);
   page.counter("kv_http_bytes_sent_total", "Bytes sent to clients.", http.bytes_sent);
@@ -62,13 +66,14 @@ void process_state(Page& page, const HttpCounters& http) {
     page.family(name, "gauge", help);
     if (value) page.sample(*value);
   };
-  page.family("process_cpu_seconds_total", "counter", "User and system time of all threads.");
+  page.family("process_cpu_seconds_total", "counter",
+              "CPU time, in user and system mode together.");
   page.sample(used.cpu_seconds);
   gauge("process_resident_memory_bytes", "Memory in RAM.", used.resident_bytes);
   gauge("process_virtual_memory_bytes", "Address space in use.", used.virtual_bytes);
   gauge("process_open_fds", "Open file descriptors.", used.descriptors);
   gauge("process_max_fds", "The limit on file descriptors.", used.descriptors_max);
-  gauge("process_threads", "Threads.", used.threads);
+  gauge("process_threads", "Threads in the process.", used.threads);
   gauge("process_start_time_seconds", "When the process began, in Unix time.",
         static_cast<std::uint64_t>(http.began));
 }
@@ -77,33 +82,43 @@ void process_state(Page& page, const HttpCounters& http) {
 
 std::string metrics_text(const Facts& facts, const HttpCounters& http) {
   Page page;
-  page.family("kv_build_info", "gauge", "Always 1; the version is in the label.");
+  page.family("kv_build_info", "gauge", "Always 1, with the node's release in the label version.");
   page.sample(std::uint64_t{1}, label("version", KVSERVER_VERSION));
-  page.family("kv_uptime_seconds", "gauge", "Since this process began to serve.");
+  page.family("kv_uptime_seconds", "gauge", "The time since this node began to serve requests.");
   page.sample(std::chrono::duration<double>(facts.uptime).count());
-  page.gauge("kv_keys", "Keys stored.", facts.state.keys);
-  page.gauge("kv_stored_bytes", "Keys and values, and 128 bytes for each key.", facts.state.bytes);
-  page.gauge("kv_data_limit_bytes", "The bound of kv_stored_bytes, 0 if there is none.",
+  page.gauge("kv_keys", "Stored keys, including expired keys that have not been removed yet.",
+             facts.state.keys);
+  page.gauge("kv_stored_bytes",
+             "The data size, which --max-data limits. Each key counts its value, its name and 128 "
+             "bytes. With a time to live, the name and the 128 bytes count twice.",
+             facts.state.bytes);
+  page.gauge("kv_data_limit_bytes", "The cluster's limit on the data size, or 0 if there is none.",
              facts.state.limit);
   page.gauge("kv_own_data_limit_bytes", "This node's --max-data, in force while it leads.",
              facts.data_bytes_max);
-  page.gauge("kv_full", "1 while writes that add data are refused.", facts.is_full());
-  page.family("kv_disk_free_bytes", "gauge", "On the fuller disk of the log and the store.");
+  page.gauge("kv_full",
+             "1 while the data is at its limit and no key can be evicted, and for up to 45 s after "
+             "this node has refused a write for lack of room.",
+             facts.is_full());
+  page.family("kv_disk_free_bytes", "gauge",
+              "The free space on the fuller disk of the log and the store.");
   if (facts.free_bytes) page.sample(*facts.free_bytes);
-  page.gauge("kv_keys_with_ttl", "Keys that expire.", facts.state.expiring);
+  page.gauge("kv_keys_with_ttl", "Keys that have a time to live.", facts.state.expiring);
   // Prometheus would take a fall for a reset, and count all since the founding again.
   page.family("kv_expired_total", "counter", "Keys that have expired, in the whole cluster.");
   if (!facts.is_replaying) page.sample(facts.state.expired);
   page.family("kv_evicted_total", "counter",
               "Keys evicted for want of room, in the whole cluster.");
   if (!facts.is_replaying) page.sample(facts.state.evicted);
-  page.counter("kv_hits_total", "Keys read here that were there.", facts.hits);
-  page.counter("kv_misses_total", "Keys read here that were not there.", facts.misses);
+  page.counter("kv_hits_total", "Single-key reads on this node that found their key.", facts.hits);
+  page.counter("kv_misses_total", "Single-key reads on this node that did not find their key.",
+               facts.misses);
   page.family("kv_oldest_session_seconds", "gauge",
-              "How long the least recently active client with a session has been remembered.");
+              "The time since the last write of the least recently active client that the cluster "
+              "remembers for retries.");
   page.sample(std::chrono::duration<double>(facts.status.oldest_session).count());
   page.gauge("kv_watchers", "Open watches and long polls.", facts.watchers);
-  page.counter("kv_watch_overflows_total", "Watches dropped because they fell behind.",
+  page.counter("kv_watch_overflows_total", "Watches that ended because the client read too slowly.",
                facts.watch_overflows);
   versions(page, facts.status);
   page.append(raft::metrics_text({facts.status}, facts.transport));

@@ -60,6 +60,19 @@ TEST_CASE("the page shows the state of the node", "[http][metrics][O09]") {
   }
 }
 
+// Catches a help text that leans on the one before it in the source, or that has a wrong rule.
+TEST_CASE("each help text can be read alone", "[http][metrics]") {
+  std::istringstream page(metrics_text(some_facts(), {}));
+  for (std::string line; std::getline(page, line);) {
+    if (!line.starts_with("# HELP ")) continue;
+    for (const char* leaning : {"The same", "last one", "that it ", "keeps it", "gave it"}) {
+      CHECK_THAT(line, !Catch::Contains(leaning));
+    }
+    if (!line.starts_with("# HELP kv_stored_bytes ")) continue;
+    CHECK_THAT(line, Catch::Contains(std::to_string(State::key_overhead) + " bytes count twice"));
+  }
+}
+
 TEST_CASE("a full disk can be alarmed on", "[http][metrics][O06]") {
   Facts facts = some_facts();
   CHECK(has_line(metrics_text(facts, {}), "raft_storage_full 0"));

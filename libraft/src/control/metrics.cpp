@@ -1,4 +1,5 @@
-// The names, labels and help texts of the metrics are interface: kvserver serves them too.
+// The names and labels of the metrics are interface: kvserver serves them too. A browser of
+// metrics shows each help text alone, so none may refer to its neighbour.
 #include <libraft/metrics.hpp>
 
 #include <algorithm>
@@ -116,25 +117,29 @@ class NodeMetrics {
     });
     gauge("raft_leader_id", "The leader's node id, 0 while unknown.",
           [](const Status& of) { return of.leader.value; });
-    gauge("raft_is_member", "Whether the membership names this node.",
+    gauge("raft_is_member", "1 if this node is a member of the group.",
           [](const Status& of) { return Number{of.is_member}; });
-    gauge("raft_commit_index", "The last entry known to be committed.",
+    gauge("raft_commit_index", "The index of the last entry that this node knows to be committed.",
           [](const Status& of) { return of.commit.value; });
-    gauge("raft_applied_index", "The last entry applied here.",
+    gauge("raft_applied_index", "The index of the last entry that this node has applied.",
           [](const Status& of) { return of.applied.value; });
-    gauge("raft_first_index", "The oldest entry still in the log.",
+    gauge("raft_first_index", "The index of the oldest entry in the log.",
           [](const Status& of) { return of.first_index.value; });
-    gauge("raft_last_index", "The newest entry in the log.",
+    gauge("raft_last_index", "The index of the newest entry in the log.",
           [](const Status& of) { return of.last_index.value; });
-    gauge("raft_pending_proposals", "Writes that wait for their entry.",
+    gauge("raft_pending_proposals",
+          "Commands and membership changes that this node has proposed and that have not finished "
+          "yet.",
           [](const Status& of) { return Number{of.pending_proposals}; });
-    gauge("raft_pending_reads", "Reads that wait for their barrier.",
+    gauge("raft_pending_reads", "Linearizable reads that wait for the leader's confirmation.",
           [](const Status& of) { return Number{of.pending_reads}; });
-    family("raft_leader_contact_seconds", "gauge", "Since a follower heard from the leader.",
+    family("raft_leader_contact_seconds", "gauge",
+           "The time since this follower last heard from a leader, or since it started if it has "
+           "heard from none.",
            [&](const Status& of) { page_.sample(seconds_of(of.since_leader_contact)); });
-    gauge("raft_failed", "1 once this node cannot go on.",
+    gauge("raft_failed", "1 once this node has had a fatal error and cannot continue.",
           [](const Status& of) { return Number{of.failure.has_value()}; });
-    gauge("raft_storage_full", "1 while space or descriptors for the log or the keys are short.",
+    gauge("raft_storage_full", "1 while this node is short of disk space or file descriptors.",
           [](const Status& of) { return Number{of.shortage.has_value()}; });
     gauge("raft_snapshot_failing", "1 while this node cannot write a snapshot.",
           [](const Status& of) { return Number{of.snapshot_failure.has_value()}; });
@@ -145,12 +150,14 @@ class NodeMetrics {
       page_.sample(Number{version.library}, labels + label("part", "library"));
       page_.sample(Number{version.machine}, labels + label("part", "machine"));
     };
-    family("raft_cluster_version", "gauge", "The cluster version in force.",
+    family("raft_cluster_version", "gauge",
+           "The current cluster version of the library and of the state machine.",
            [&](const Status& of) { sample(of.version, ""); });
-    gauge("raft_version_held_back", "1 while a member keeps it below this node's newest.",
+    gauge("raft_version_held_back",
+          "1 while a member keeps the cluster below this node's newest version.",
           [](const Status& of) { return Number{!of.version_waits_for.empty()}; });
-    family("raft_member_accepted_version", "gauge", "The newest that a connected member allows.",
-           [&](const Status& of) {
+    family("raft_member_accepted_version", "gauge",
+           "The newest cluster version that each connected member allows.", [&](const Status& of) {
              for (const MemberVersion& member : of.member_versions) {
                if (member.accepted) sample(*member.accepted, peer_label(member.id) + ",");
              }
@@ -158,29 +165,30 @@ class NodeMetrics {
   }
 
   void write_counters() {
-    family("raft_proposals_total", "counter", "Proposals made here, by what came of them.",
+    family("raft_proposals_total", "counter", "Commands that this node has proposed, by result.",
            [&](const Status& of) {
              for (std::size_t code = 0; code < errc_count; ++code) {
                const Text result = code == 0 ? "applied" : to_string(static_cast<Errc>(code));
                page_.sample(of.counters.proposals[code], label("result", result));
              }
            });
-    counter("raft_elections_started_total", "Elections begun here.", &Counters::elections_started);
-    counter("raft_elections_won_total", "Elections won here.", &Counters::elections_won);
-    counter("raft_snapshots_taken_total", "Snapshots of the own state.",
+    counter("raft_elections_started_total", "Elections that this node started.",
+            &Counters::elections_started);
+    counter("raft_elections_won_total", "Elections that this node won.", &Counters::elections_won);
+    counter("raft_snapshots_taken_total", "Snapshots that this node has taken of its state.",
             &Counters::snapshots_taken);
-    counter("raft_snapshots_sent_total", "Snapshots delivered to others.",
+    counter("raft_snapshots_sent_total", "Snapshots delivered to peers.",
             &Counters::snapshots_sent);
     counter("raft_snapshots_installed_total", "Snapshots received and installed.",
             &Counters::snapshots_installed);
     counter("raft_absurd_terms_total", "Messages ignored for a term far beyond this node's.",
             &Counters::absurd_terms);
-    histogram("raft_propose_seconds", "From a proposal to its reply.",
+    histogram("raft_propose_seconds", "The time from proposing a command until its result.",
               &Counters::propose_to_applied_us, time_buckets, 1e-6);
-    histogram("raft_apply_seconds", "One run of entries through the state machine.",
+    histogram("raft_apply_seconds", "The time to apply one batch of log entries.",
               &Counters::apply_us, time_buckets, 1e-6);
-    histogram("raft_sync_seconds", "One synced write of the log.", &Counters::sync_us, time_buckets,
-              1e-6);
+    histogram("raft_sync_seconds", "The time to write and sync one batch of log entries.",
+              &Counters::sync_us, time_buckets, 1e-6);
     histogram("raft_batch_entries", "Entries in one synced write of the log.",
               &Counters::batch_entries, batch_buckets, 1);
   }
@@ -188,24 +196,26 @@ class NodeMetrics {
   void write_integrity() {
     gauge("raft_healing", "1 while this node replaces its damaged data.",
           [](const Status& of) { return Number{of.damage.has_value()}; });
-    counter("raft_healings_total", "Times that it has replaced it.", &Counters::healings);
+    counter("raft_healings_total", "How many times this node has replaced its damaged data.",
+            &Counters::healings);
     counter("raft_comparisons_total", "Comparisons of the replicas that have ended.",
             &Counters::comparisons);
-    family("raft_comparison_age_seconds", "gauge", "Since the last one ended.",
-           [&](const Status& of) {
+    family("raft_comparison_age_seconds", "gauge",
+           "The time since the last comparison of the replicas ended.", [&](const Status& of) {
              // A split from before the start has no index, and its age is unknown.
              if (!of.comparison || of.comparison->index == Index{}) return;
              page_.sample(seconds_of(of.comparison->age));
            });
-    family("raft_comparison_verdict", "gauge", "1 for the verdict of the last one.",
-           [&](const Status& of) {
+    family("raft_comparison_verdict", "gauge",
+           "1 for the verdict of the last comparison of the replicas.", [&](const Status& of) {
              using enum StateComparison::Verdict;
              for (const auto verdict : {equal, outvoted, split, incomplete}) {
                page_.sample(Number{of.comparison && of.comparison->verdict == verdict},
                             label("verdict", to_string(verdict)));
              }
            });
-    family("raft_comparison_absent", "gauge", "1 for a member that gave it no digest.",
+    family("raft_comparison_absent", "gauge",
+           "1 if the peer sent no hash in the last comparison of the replicas.",
            [&](const Status& of) {
              for (const MemberVersion& member : of.member_versions) {
                const bool is_absent =
@@ -216,7 +226,8 @@ class NodeMetrics {
   }
 
   void write_peers() {
-    peer_gauge("raft_peer_answered", "On the leader: 1 once a peer has taken entries.",
+    peer_gauge("raft_peer_answered",
+               "On the leader: 1 once the peer has acknowledged entries to this leader.",
                [&](const PeerStatus& peer) {
                  page_.sample(Number{has_answered(peer)}, peer_label(peer.id));
                });
@@ -227,16 +238,19 @@ class NodeMetrics {
                page_.sample(distance(peer.match, of.last_index), peer_label(peer.id));
              }
            });
-    peer_gauge("raft_peer_snapshot_failed", "On the leader: 1 if a peer's snapshot failed.",
+    peer_gauge("raft_peer_snapshot_failed",
+               "On the leader: 1 while the peer fails to get a snapshot.",
                [&](const PeerStatus& peer) {
                  page_.sample(Number{peer.snapshot_failed}, peer_label(peer.id));
                });
-    peer_gauge("raft_peer_round_trip_seconds", "On the leader: smoothed round trip.",
+    peer_gauge("raft_peer_round_trip_seconds",
+               "On the leader: the smoothed round-trip time to the peer.",
                [&](const PeerStatus& peer) {
                  if (peer.round_trip == Duration{0}) return;
                  page_.sample(seconds_of(peer.round_trip), peer_label(peer.id));
                });
-    peer_gauge("raft_peer_contact_seconds", "On the leader: since a peer was heard from.",
+    peer_gauge("raft_peer_contact_seconds",
+               "On the leader: the time since it last heard from the peer.",
                [&](const PeerStatus& peer) {
                  if (!has_answered(peer)) return;
                  page_.sample(seconds_of(peer.since_contact), peer_label(peer.id));
@@ -254,20 +268,23 @@ class NodeMetrics {
                }
              }
            });
-    health_gauge("raft_member_applied_index", "The last entry that a member has applied.",
+    health_gauge("raft_member_applied_index",
+                 "The index of the last entry that a member has applied.",
                  [](const MemberHealth& health) { return health.applied.value; });
     health_gauge("raft_member_sync_seconds", "How long a member's log writes take.",
                  [](const MemberHealth& health) { return seconds_of(health.sync_time); });
-    health_gauge("raft_member_apply_delay_seconds", "How long entries wait for its store.",
+    health_gauge("raft_member_apply_delay_seconds",
+                 "How long committed entries wait until a member has applied them.",
                  [](const MemberHealth& health) { return seconds_of(health.apply_delay); });
   }
 
   void write_transport() {
-    page_.family("raft_peer_connected", "gauge", "Whether the connection to a peer stands.");
+    page_.family("raft_peer_connected", "gauge", "1 while the connection to the peer is up.");
     for (const TransportStatus::Peer& peer : transport_.peers) {
       page_.sample(Number{peer.connected}, peer_label(peer.id));
     }
-    page_.counter("raft_connections_refused_total", "Refused by the handshake.",
+    page_.counter("raft_connections_refused_total",
+                  "Raft connections that either side has rejected during the handshake.",
                   transport_.connections_refused);
     page_.counter("raft_frames_rejected_total", "Malformed frames from other nodes.",
                   transport_.frames_rejected);
@@ -275,7 +292,7 @@ class NodeMetrics {
     page_.counter("raft_bytes_received_total", "Bytes received from other nodes.",
                   transport_.bytes_received);
     page_.family("raft_certificate_end_seconds", "gauge",
-                 "When the first certificate in this node's chain expires.");
+                 "The earliest expiry (Unix time) of the Raft port's certificate and its CAs.");
     if (transport_.certificate)
       page_.sample(static_cast<Number>(transport_.certificate->expires_at));
   }
