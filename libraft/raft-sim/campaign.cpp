@@ -4,12 +4,15 @@
 
 #include <chrono>
 #include <iostream>
+#include <limits>
 #include <list>
 #include <map>
+#include <sstream>
 #include <stdexcept>
 #include <utility>
 
 #include "attempt.hpp"
+#include "progress_line.hpp"
 
 namespace raft_sim {
 namespace {
@@ -25,6 +28,10 @@ constexpr seconds report_interval{1};
 class Campaign {
  public:
   explicit Campaign(const Plan& plan) : plan_(plan) {
+    // The record names the seed after the last one.
+    if (plan.last == std::numeric_limits<std::uint64_t>::max()) {
+      throw std::runtime_error("the last seed must be below " + std::to_string(plan.last));
+    }
     outcome_.record.next = plan.first;
     if (!plan.resume_file.empty()) go_on_with(load(plan.resume_file));
     outcome_.record.configuration = describe(plan);
@@ -40,7 +47,7 @@ class Campaign {
       if (Clock::now() - last_report_ >= report_interval) report();
     }
     report();
-    if (!plan_.prints_hashes) std::cerr << '\n';
+    progress_.end();
     return std::move(outcome_);
   }
 
@@ -111,9 +118,11 @@ class Campaign {
     const std::uint64_t tenths = done_ * 10'000 / (static_cast<std::uint64_t>(millis) + 1);
     const auto simulated =
         std::chrono::duration_cast<std::chrono::minutes>(outcome_.record.of(plan_.label).simulated);
-    std::cerr << '\r' << done_ << " seeds, " << tenths / 10 << '.' << tenths % 10 << "/s, "
-              << simulated.count() << " simulated minutes, " << faults_ << " faults, "
-              << outcome_.found.size() << " violations " << std::flush;
+    std::ostringstream text;
+    text << done_ << " seeds, " << tenths / 10 << '.' << tenths % 10 << "/s, " << simulated.count()
+         << " simulated minutes, " << faults_ << " faults, " << outcome_.found.size()
+         << " violations";
+    progress_.show(text.str());
   }
 
   const Plan& plan_;
@@ -124,6 +133,7 @@ class Campaign {
 
   const Clock::time_point begun_ = Clock::now();
   Clock::time_point last_report_ = begun_;
+  ProgressLine progress_;
   std::uint64_t done_ = 0;
   std::uint64_t faults_ = 0;
 };

@@ -1,6 +1,7 @@
 // raft-sim: whole clusters under seeded faults, one seed or many.
 #include <algorithm>
 #include <boost/program_options.hpp>
+#include <charconv>
 #include <fstream>
 #include <iostream>
 #include <sstream>
@@ -9,6 +10,7 @@
 
 #include "attempt.hpp"
 #include "campaign.hpp"
+#include "progress_line.hpp"
 #include "report.hpp"
 
 namespace {
@@ -22,12 +24,12 @@ options::options_description description() {
   options::options_description all("raft-sim: clusters of libraft under seeded faults");
   auto add = all.add_options();
   add("help", "prints this help");
-  add("seed", options::value<std::uint64_t>(), "runs one seed");
+  add("seed", options::value<std::string>(), "runs one seed");
   add("seeds", options::value<std::string>(), "runs the seeds A..B");
-  add("jobs", options::value<std::uint64_t>()->default_value(1), "seeds that run in parallel");
-  add("nodes", options::value<std::uint64_t>(),
+  add("jobs", options::value<std::string>()->default_value("1"), "seeds that run in parallel");
+  add("nodes", options::value<std::string>(),
       "initial number of nodes; else each seed draws 1 to 7");
-  add("steps", options::value<std::uint64_t>()->default_value(500), "number of client operations");
+  add("steps", options::value<std::string>()->default_value("500"), "number of client operations");
   add("only", options::value<std::string>(), "only these faults: crash,drop,...; see --faults");
   add("faults", "lists the faults");
   add("degraded", "slowness and load in place of faults, with and without handovers");
@@ -37,7 +39,7 @@ options::options_description description() {
       "names the seeds that reach a situation that begins so");
   add("hashes", "prints the hash of each seed's trace and nothing else");
   add("shrink", "reduces a failing seed, or script, to a small script");
-  add("shrink-runs", options::value<std::uint64_t>()->default_value(1000),
+  add("shrink-runs", options::value<std::string>()->default_value("1000"),
       "limit on runs of --shrink");
   add("replay", options::value<std::string>(), "runs a script");
   add("resume", options::value<std::string>(),
@@ -58,25 +60,39 @@ std::set<Fault> faults_from(const std::string& list) {
   return faults;
 }
 
+/// Boost and std::stoull would read -1 as the largest number.
+std::uint64_t number_from(std::string_view text, const std::string& option) {
+  std::uint64_t number = 0;
+  const char* const end = text.data() + text.size();
+  const auto read = std::from_chars(text.data() + (text.starts_with('+') ? 1 : 0), end, number);
+  if (read.ec == std::errc() && read.ptr == end) return number;
+  throw std::runtime_error("--" + option + ": expected a whole number from 0 on, not '" +
+                           std::string(text) + "'");
+}
+
+std::uint64_t number_in(const options::variables_map& given, const std::string& option) {
+  return number_from(given[option].as<std::string>(), option);
+}
+
 /// "3..70", or one seed.
 void read_seeds(const std::string& range, raft_sim::Plan& plan) {
   const std::size_t dots = range.find("..");
-  plan.first = plan.last = std::stoull(range);
-  if (dots != std::string::npos) plan.last = std::stoull(range.substr(dots + 2));
+  plan.first = plan.last = number_from(range.substr(0, dots), "seeds");
+  if (dots != std::string::npos) plan.last = number_from(range.substr(dots + 2), "seeds");
   if (plan.first > plan.last) throw std::runtime_error("--seeds A..B with A at most B");
 }
 
 raft_sim::Plan plan_from(const options::variables_map& given) {
   raft_sim::Plan plan;
-  plan.jobs = std::max<std::uint64_t>(given["jobs"].as<std::uint64_t>(), 1);
+  plan.jobs = std::max<std::uint64_t>(number_in(given, "jobs"), 1);
   plan.options.draws_nodes = !given.contains("nodes");
-  if (given.contains("nodes")) plan.options.nodes = given["nodes"].as<std::uint64_t>();
-  plan.options.operations = given["steps"].as<std::uint64_t>();
+  if (given.contains("nodes")) plan.options.nodes = number_in(given, "nodes");
+  plan.options.operations = number_in(given, "steps");
   if (given.contains("only")) plan.options.faults = faults_from(given["only"].as<std::string>());
   if (given.contains("resume")) plan.resume_file = given["resume"].as<std::string>();
   if (given.contains("label")) plan.label = given["label"].as<std::string>();
   if (given.contains("seeds")) read_seeds(given["seeds"].as<std::string>(), plan);
-  if (given.contains("seed")) plan.first = plan.last = given["seed"].as<std::uint64_t>();
+  if (given.contains("seed")) plan.first = plan.last = number_in(given, "seed");
   if (given.contains("reaching")) plan.reaching = given["reaching"].as<std::string>();
   plan.is_degraded = given.contains("degraded");
   plan.prints_hashes = given.contains("hashes");
@@ -120,6 +136,7 @@ raft_sim::OneRun run_from(const options::variables_map& given, const raft_sim::P
 }
 
 int shrink(const raft_sim::OneRun& run, std::uint64_t runs_max) {
+  raft_sim::ProgressLine progress;
   std::uint64_t runs = 0;
   std::size_t smallest = std::string::npos;
   const raft::sim::Trial trial = [&](const std::string& script) -> std::string {
@@ -127,13 +144,14 @@ int shrink(const raft_sim::OneRun& run, std::uint64_t runs_max) {
     const bool fails = !summary.violations.empty();
     const auto lines = std::count(script.begin(), script.end(), '\n');
     if (fails) smallest = std::min(smallest, static_cast<std::size_t>(lines));
-    std::cerr << "\rrun " << ++runs << " of at most " << runs_max + 1;
-    if (smallest != std::string::npos) std::cerr << ", " << smallest << " lines fail ";
-    std::cerr << std::flush;
+    std::ostringstream text;
+    text << "run " << ++runs << " of at most " << runs_max + 1;
+    if (smallest != std::string::npos) text << ", " << smallest << " lines fail";
+    progress.show(text.str());
     return fails ? summary.violations.front().invariant : std::string();
   };
   const auto script = raft::sim::shrink(run.script, trial, runs_max);
-  std::cerr << '\n';
+  progress.end();
   if (!script) throw std::runtime_error(script.error().detail);
   std::cout << (script->empty() ? run.name + " does not fail\n" : *script);
   return script->empty() ? 0 : raft_sim::exit_violation;
@@ -160,7 +178,7 @@ int run(int argc, char** argv) {
   if (!timeline.empty() && plan.first != plan.last)
     throw std::runtime_error("--timeline is for one seed");
   if (given.contains("shrink")) {
-    return shrink(run_from(given, plan), given["shrink-runs"].as<std::uint64_t>());
+    return shrink(run_from(given, plan), number_in(given, "shrink-runs"));
   }
   if (prints || !timeline.empty() || given.contains("replay")) {
     raft_sim::OneRun one = run_from(given, plan);

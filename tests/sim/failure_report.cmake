@@ -36,3 +36,22 @@ expect_refusal("cannot read" ${CMAKE_CURRENT_BINARY_DIR})
 expect_refusal("larger than 16 MiB" /dev/zero)
 file(WRITE ${script} "seed 7\r\nnodes 0\r\noperations 30\r\n")
 expect_failure("raft-sim --replay ${script} --trace" --replay ${script})
+
+# A negative number must not pass for a huge one.
+foreach(words "--seed;-1" --seed=-1 --seeds=-1 --seeds=1..-1 --seeds=1-9 --nodes=-1 --steps=-1
+    --jobs=-1 --seed=18446744073709551615)
+  execute_process(COMMAND ${BINARY} ${words} ERROR_VARIABLE said RESULT_VARIABLE code TIMEOUT 60)
+  if(NOT code EQUAL 64 OR NOT said MATCHES "whole number|must be below")
+    message(FATAL_ERROR "${words} ends with ${code}:\n${said}")
+  endif()
+endforeach()
+
+# A file gets the progress in whole lines. CMake drops carriage returns unless it reads hex.
+foreach(words --jobs=1 "--shrink;--shrink-runs=2")
+  execute_process(COMMAND ${BINARY} --seed 7 --nodes 0 --steps 30 ${words}
+                  OUTPUT_QUIET ERROR_FILE ${script})
+  file(READ ${script} said HEX)
+  if(said MATCHES "^(..)*0d" OR NOT said MATCHES "0a$")
+    message(FATAL_ERROR "${words} writes these bytes: ${said}")
+  endif()
+endforeach()
