@@ -210,7 +210,7 @@ TEST_CASE("unusable files are named, with what is wrong with them", "[net][tls]"
   const Authority ours;
   const Authority another;
   const TlsFiles good = ours.issue("node");
-  REQUIRE(read(good).check());
+  REQUIRE(read(good).check().accepted);
 
   TlsFiles files = good;
   files.certificate = "/no/such.pem";
@@ -228,13 +228,13 @@ TEST_CASE("unusable files are named, with what is wrong with them", "[net][tls]"
 
   files = good;
   files.authority = another.file();
-  const auto checked = read(files).check();
+  const auto checked = read(files).check().accepted;
   REQUIRE_FALSE(checked);
   CHECK(checked.error().detail.find("not signed by the cluster's CA") != std::string::npos);
-  const auto expired = read(ours.issue("late", -1s)).check();
+  const auto expired = read(ours.issue("late", -1s)).check().accepted;
   REQUIRE_FALSE(expired);
   CHECK(expired.error().detail.find("certificate has expired") != std::string::npos);
-  const auto unsignable = read(ours.issue("odd", 1h, "secp256k1")).check();
+  const auto unsignable = read(ours.issue("odd", 1h, "secp256k1")).check().accepted;
   REQUIRE_FALSE(unsignable);
   CHECK(unsignable.error().detail.find("no handshake works") != std::string::npos);
 }

@@ -145,15 +145,17 @@ TlsCredentials::TlsCredentials(std::shared_ptr<ssl_ctx_st> context)
     : context_(std::move(context)), first_to_expire_(find_first_to_expire(context_.get())) {}
 
 // Every node dials and is dialled.
-Result<void> TlsCredentials::check() const {
+detail::TlsVerdict TlsCredentials::check() const {
   SSL_CTX* const context = context_.get();
   for (const int purpose : {X509_PURPOSE_SSL_CLIENT, X509_PURPOSE_SSL_SERVER}) {
     const Verification verification = verification_of_own(context);
     X509_STORE_CTX_set_purpose(verification.get(), purpose);
     if (X509_verify_cert(verification.get()) != 1) {
-      return Error{Errc::invalid_argument,
-                   "other nodes would not accept this node's certificate: " +
-                       describe_verdict(X509_STORE_CTX_get_error(verification.get()))};
+      const int verdict = X509_STORE_CTX_get_error(verification.get());
+      return {
+          Error{Errc::invalid_argument, "other nodes would not accept this node's certificate: " +
+                                            describe_verdict(verdict)},
+          verdict == X509_V_ERR_CERT_NOT_YET_VALID};
     }
   }
   // A handshake also needs a signature scheme for the key, and a chain of the security level.
@@ -163,8 +165,8 @@ Result<void> TlsCredentials::check() const {
     Result<void> shaken = listener.decrypt(dialler.encrypt({}), plain);
     if (shaken && listener.has_output()) shaken = dialler.decrypt(listener.encrypt({}), plain);
     if (!shaken) {
-      return Error{Errc::invalid_argument,
-                   "no handshake works with this node's certificate: " + shaken.error().detail};
+      return {Error{Errc::invalid_argument,
+                    "no handshake works with this node's certificate: " + shaken.error().detail}};
     }
   }
   return {};

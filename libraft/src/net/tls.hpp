@@ -4,6 +4,7 @@
 #include <memory>
 #include <utility>
 
+#include <libraft/detail/tls_verdict.hpp>
 #include <libraft/error.hpp>
 #include <libraft/options.hpp>
 #include <libraft/status.hpp>
@@ -58,7 +59,7 @@ class TlsCredentials {
 
   /// Whether a node with the same authority would accept this node's certificate today. Errors:
   /// invalid_argument, saying why not.
-  Result<void> check() const;
+  detail::TlsVerdict check() const;
 
   /// The certificate that expires first in the chain from this node's own to the authority.
   const TransportStatus::Certificate& first_to_expire() const { return first_to_expire_; }

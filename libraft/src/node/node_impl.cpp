@@ -25,25 +25,34 @@ class Completing {
   const bool before_;
 };
 
-Result<net::TlsCredentials> read_tls(const TlsFiles& files, const util::Log& log = {}) {
-  auto credentials = net::TlsCredentials::read(files);
-  if (!credentials) return credentials;
+detail::TlsVerdict judge(const net::TlsCredentials& credentials, const TlsFiles& files,
+                         const util::Log& log = {}) {
   std::string skipped = detail::skipped_certificate(files.authority);
   if (skipped.empty()) skipped = detail::skipped_certificate(files.certificate);
-  if (const auto checked = credentials->check(); !checked) {
-    return Error{checked.code(), files.certificate + ": " + checked.error().detail +
-                                     (skipped.empty() ? "" : "; " + skipped)};
+  if (const auto [checked, is_not_yet_valid] = credentials.check(); !checked) {
+    return {Error{checked.code(), files.certificate + ": " + checked.error().detail +
+                                      (skipped.empty() ? "" : "; " + skipped)},
+            is_not_yet_valid};
   }
   if (!skipped.empty()) RAFT_LOG(log, warning, skipped);
-  return credentials;
+  return {};
+}
+
+Result<net::TlsCredentials> read_tls(const TlsFiles& files, const util::Log& log) {
+  auto credentials = net::TlsCredentials::read(files);
+  if (!credentials) return credentials;
+  const Result<void> accepted = judge(*credentials, files, log).accepted;
+  return accepted ? credentials : accepted.error();
 }
 
 }  // namespace
 
-Result<void> check(const TlsFiles& files) {
-  const auto credentials = read_tls(files);
-  return credentials ? Result<void>{} : credentials.error();
+detail::TlsVerdict detail::verdict_on(const TlsFiles& files) {
+  const auto credentials = net::TlsCredentials::read(files);
+  return credentials ? judge(*credentials, files) : TlsVerdict{credentials.error()};
 }
+
+Result<void> check(const TlsFiles& files) { return detail::verdict_on(files).accepted; }
 
 Node::Impl::Impl(const Executor& executor, NodeOptions options, util::Log log,
                  std::unique_ptr<node::DataDirectory> directory)
