@@ -22,7 +22,7 @@ add_library(kvserver_http STATIC EXCLUDE_FROM_ALL
   process/bench.cpp process/caretaker.cpp process/cores.cpp process/data_folder.cpp process/find_cluster.cpp process/offline.cpp process/options.cpp
   process/joining.cpp process/next_start.cpp process/replacing.cpp process/shutdown.cpp process/system.cpp
   process/authority.cpp process/certificates.cpp process/file_watch.cpp process/host_names.cpp process/secrets.cpp
-  process/settings.cpp process/usage.cpp
+  process/identity_watch.cpp process/settings.cpp process/usage.cpp
   ui/dashboard.cpp)
 target_compile_definitions(kvserver_http PRIVATE KVSERVER_VERSION="${PROJECT_VERSION}")
 target_link_libraries(kvserver_http

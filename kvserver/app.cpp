@@ -37,6 +37,7 @@
 #include "kvserver/process/file_watch.hpp"
 #include "kvserver/process/find_cluster.hpp"
 #include "kvserver/process/host_names.hpp"
+#include "kvserver/process/identity_watch.hpp"
 #include "kvserver/process/joining.hpp"
 #include "kvserver/process/next_start.hpp"
 #include "kvserver/process/replacing.hpp"
@@ -119,6 +120,7 @@ class App {
     start_serving();
     asio::co_spawn(node_->executor(), begin(), asio::detached);
     context_.run();
+    identity_watch_->check();  // The stores are about to close.
     if (launch_.exits_once_joined && !is_accepted_ && shutdown_.exit_code() == exit_code::success) {
       return end({exit_code::failure, "the replacement was interrupted; repeat the command"});
     }
@@ -155,14 +157,16 @@ class App {
   }
 
   Failure open_node() {
+    identity_watch_.reset();  // Each opening raises the boot number.
     auto node = raft::Node::open(context_, node_options(), &legacy::converter());
     if (!node) return {exit_code_of(node.code()), node.error().detail};
     node_ = *std::move(node);
+    identity_watch_.emplace(data_, node_->identity(), log_);
     return {};
   }
 
   Failure read_secrets() {
-    if (const auto read = read_own_secrets(); !read) return {exit_code::usage, read.error().detail};
+    if (Failure failure = read_own_secrets()) return failure;
     auto contacts = read_contacts(options_);
     if (!contacts) return {exit_code::usage, contacts.error().detail};
     contacts_ = *std::move(contacts);
@@ -170,13 +174,14 @@ class App {
   }
 
   // All of the files are good, or none is used.
-  raft::Result<void> read_own_secrets() {
-    auto read = kv::read_secrets(options_);
-    if (!read) return read.error();
+  Failure read_own_secrets() {
+    Secrets read;
+    if (Failure failure = kv::read_secrets(options_, read)) return failure;
     if (node_ && options_.tls && !options_.tls->authority.empty()) {
-      if (const auto accepted = node_->reload_tls(); !accepted) return accepted.error();
+      const auto accepted = node_->reload_tls();
+      if (!accepted) return {exit_code::usage, accepted.error().detail};
     }
-    secrets_ = *std::move(read);
+    secrets_ = std::move(read);
     for (const std::string& warning : secrets_.warnings) log_.warning(warning);
     return {};
   }
@@ -423,10 +428,10 @@ class App {
   // Files are small, so this may be done where everything runs.
   void reload(const std::string& cause) {
     if (secret_files(options_).empty()) return log_.info(cause + ": there is nothing to reload");
-    if (const auto read = read_own_secrets(); !read) {
+    if (const Failure failure = read_own_secrets()) {
       // The error may pass by itself, as when a certificate is not valid yet.
       if (file_watch_) file_watch_->repeat();
-      if (std::exchange(reload_error_, read.error().detail) == read.error().detail) return;
+      if (std::exchange(reload_error_, failure.text) == failure.text) return;
       show_file_errors();
       return log_.error(cause + ": the former files stay in use: " + reload_error_);
     }
@@ -499,7 +504,8 @@ class App {
   std::unique_ptr<HttpListener> listener_;
   std::string listening_;  // The listener's real address.
   Secrets secrets_;
-  Contacts contacts_;  // Of the cluster to join.
+  Contacts contacts_;                            // Of the cluster to join.
+  std::optional<IdentityWatch> identity_watch_;  // It outlives both stores.
   std::unique_ptr<Store> store_;
   std::uint64_t data_bytes_max_ = 0;
   std::unique_ptr<raft::Node> node_;

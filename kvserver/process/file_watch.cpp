@@ -25,9 +25,11 @@ std::string state_of_files(const std::vector<std::string>& files) {
 
 }  // namespace
 
-FileWatch::FileWatch(std::vector<std::string> files, std::function<void()> on_change)
+FileWatch::FileWatch(std::vector<std::string> files, std::function<void()> on_change,
+                     std::chrono::milliseconds interval)
     : files_(std::move(files)),
       on_change_(std::move(on_change)),
+      interval_(interval),
       thread_(&FileWatch::watch, this, state_of_files(files_), stop_.get_future()) {}
 
 FileWatch::~FileWatch() {
@@ -37,7 +39,7 @@ FileWatch::~FileWatch() {
 
 void FileWatch::watch(std::string reported, const std::future<void>& stopped) {
   std::string seen = reported;
-  while (stopped.wait_for(std::chrono::seconds(1)) == std::future_status::timeout) {
+  while (stopped.wait_for(interval_) == std::future_status::timeout) {
     const std::string before = std::exchange(seen, state_of_files(files_));
     if (seen != before || (!repeats_.exchange(false) && seen == reported)) continue;
     reported = seen;

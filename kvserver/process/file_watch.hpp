@@ -2,6 +2,7 @@
 #pragma once
 
 #include <atomic>
+#include <chrono>
 #include <functional>
 #include <future>
 #include <string>
@@ -11,13 +12,13 @@
 
 namespace kv {
 
-/// Polls files for changes every second. It uses a dedicated thread, because file system calls may
-/// block.
+/// Polls files for changes. It uses a dedicated thread, because file system calls may block.
 class FileWatch {
  public:
   /// Calls `on_change` on the watcher's thread whenever the files change. The call is delayed until
   /// two consecutive polls see no difference, so that a file is unlikely to be half-written.
-  FileWatch(std::vector<std::string> files, std::function<void()> on_change);
+  FileWatch(std::vector<std::string> files, std::function<void()> on_change,
+            std::chrono::milliseconds interval = std::chrono::seconds(1));
   ~FileWatch();
   FileWatch(const FileWatch&) = delete;
   FileWatch& operator=(const FileWatch&) = delete;
@@ -33,6 +34,7 @@ class FileWatch {
 
   std::vector<std::string> files_;
   const std::function<void()> on_change_;
+  const std::chrono::milliseconds interval_;
   std::atomic<bool> repeats_ = false;
   std::promise<void> stop_;
   std::thread thread_;  // Declared last, because it uses all the other fields.

@@ -31,9 +31,10 @@ std::set<std::string> pipes_of(const Configuration& running) {
 }  // namespace
 
 Failure check_files(const Options& options, std::vector<std::string>& warnings) {
-  const auto secrets = read_secrets(options);
-  if (!secrets) return {exit_code::usage, secrets.error().detail};
-  warnings = secrets->warnings;
+  Secrets secrets;
+  if (const Failure failure = read_secrets(options, secrets))
+    return {exit_code::usage, failure.text};
+  warnings = secrets.warnings;
   Failure refusal = refuse_token_without_tls(options);
   if (refusal && content_of(options.data) != FolderContent::data) return refusal;
   const auto contacts = read_contacts(options);

@@ -24,9 +24,10 @@ struct Secrets {
 /// The files that Secrets are read from.
 std::vector<std::string> secret_files(const Options& options);
 
-/// Loads the TLS and token files named in `options`. On failure, returns invalid_argument with the
-/// name of the first unusable file.
-raft::Result<Secrets> read_secrets(const Options& options);
+/// Loads the TLS and token files named in `options` into `secrets`. A failure names the first
+/// unusable file. Its code is exit_code::usage, or exit_code::failure for a certificate that is not
+/// yet valid: a later start may then succeed with the same files.
+Failure read_secrets(const Options& options, Secrets& secrets);
 
 /// Loads the TLS settings and the token for calling the --join addresses. By default, the servers
 /// at those addresses must have certificates from the cluster's CA. With --http-cert or --join-ca,

@@ -340,4 +340,22 @@ def test_a_later_certificate_of_a_ca_file_is_read_or_explained(node: Node) -> No
             expect(cause in output and ("both is ignored" in output) == bool(cause), output)
 
 
+def test_only_a_certificate_from_the_future_lets_systemd_try_again(node: Node) -> None:
+    make(node, HOST)
+    write(node, "ca.conf", "[ca]\ndefault_ca=own\n[own]\ndatabase=issued\nnew_certs_dir=.\n"
+          "rand_serial=yes\ndefault_md=default\npolicy=any\n[any]\ncommonName=supplied\n")
+    flags = tls_flags(node.folder, 1)
+    for year, cause, code in ((2090, "is not yet valid", 1), (2020, "has expired", 2)):
+        write(node, "issued", "")
+        for line in ("req -new -key node-1.key -subj /CN=node -out request",
+                     "ca -batch -notext -config ca.conf -cert ca.pem -keyfile ca.key -in request "
+                     f"-out node-1.pem -startdate {year}0101000000Z -enddate {year}0201000000Z"):
+            subprocess.run(["openssl", *line.split()], cwd=node.folder, check=True,
+                           capture_output=True)
+        expect_in(output_of(node, *node.all_flags(), "--bootstrap", *flags, code=code), cause)
+        expect_in(output_of(node, "replace", *node.all_flags(), *flags, code=code), cause)
+        expect_in(output_of(node, "--check-config", "--node=1", *flags, code=2), cause)
+        expect(not node.data.exists(), "a failed start has made a data directory")
+
+
 run(globals())
