@@ -43,11 +43,12 @@ class Disks:
             (unmount if self.are_mounted else os.unlink)(self.directory / name)
 
     def empty(self):
-        """Deletes only what the manual does not name as ignored."""
+        """Leaves on each disk what the manual allows there."""
         kept = (*FILES, *FOLDERS, *self.disks, "reserve")
         for disk in (self.directory, *self.disks.values()):
             for path in disk.iterdir():
-                if path.name not in kept and not path.name.startswith("replaced-"):
+                is_set_aside = disk != self.directory and path.name.startswith("replaced-")
+                if path.name not in kept and not is_set_aside:
                     shutil.rmtree(path) if path.is_dir() else path.unlink()
 
     def check(self):
