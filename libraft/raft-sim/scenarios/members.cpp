@@ -152,6 +152,15 @@ void fills_disks(Stage& stage) {
   const NodeId full = stage.spare();
   if (!full || world.node(full).disk_weather->is_shared) return;
   const NodeId leader = stage.leader();
+  // An earlier scenario may have freed a disk only just now.
+  stage.eventually("A7", stage.patience(), [&] {
+    const auto is_short = [](const MemberVersion& one) {
+      return one.health && one.health->is_short;
+    };
+    return std::ranges::any_of(stage.status(leader).member_versions, is_short)
+               ? "the leader still reports a short disk"
+               : "";
+  });
   const auto fill = [&](NodeId id) {
     world.node(id).disk_weather->is_full = true;
     stage.eventually("A7", stage.patience(), [&] {
