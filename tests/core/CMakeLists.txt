@@ -15,6 +15,7 @@ raft_test(core_operations_test QUICK SOURCES
   scenarios_durability.cpp
   scenarios_identity.cpp
   scenarios_learner.cpp
+  scenarios_links.cpp
   scenarios_membership.cpp
   scenarios_read.cpp
   scenarios_refused_changes.cpp

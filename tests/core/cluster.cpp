@@ -449,6 +449,10 @@ void Cluster::lose_machine(NodeId id) {
   feed(live(id), [](core::Core& core) { core.lose_machine(); });
 }
 
+void Cluster::decline(NodeId id, bool declines) {
+  feed(live(id), [&](core::Core& core) { core.decline_leadership(declines); });
+}
+
 std::size_t Cluster::waiting_batches(NodeId id) const { return node(id).batches.size(); }
 
 void Cluster::hold_machine(NodeId id) { node(id).machine_held = true; }

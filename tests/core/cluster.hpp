@@ -143,6 +143,8 @@ class Cluster {
   void set_full(NodeId id, bool is_full);
   /// The node's state is unusable from now on.
   void lose_machine(NodeId id);
+  /// The node reports that it is stopping or reaches no majority, or no longer does.
+  void decline(NodeId id, bool declines);
   std::size_t waiting_batches(NodeId id) const;
   /// From now on entries wait for apply().
   void hold_machine(NodeId id);

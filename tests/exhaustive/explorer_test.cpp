@@ -107,6 +107,17 @@ TEST_CASE("a transfer of leadership meets a proposal", "[exhaustive][transfer]")
       4'000);
 }
 
+// A forced vote for a node whose membership is not committed, and that some voters lack.
+TEST_CASE("a transfer of leadership meets a change of membership", "[exhaustive][transfer]") {
+  const std::string both = "--proposals 0 --crashes 0 --changes 1 --transfers 1 ";
+  explore_all(both + "--timeouts-of-all 1", 5'000);
+  explore_all(both + "--timeouts-of-all 0 --change replace", 30'000);
+  explore_all(both +
+                  "--timeouts-of-all 0 --order any --writes later --reduce off --pre-vote on "
+                  "--check-quorum on",
+              6'000);
+}
+
 // A read that a deposed leader grants, or a new one before it knows what is committed.
 TEST_CASE("a read covers all that was committed before it began", "[exhaustive][read]") {
   const std::string election = "--reduce off --proposals 1 --crashes 0 --timeouts-of-all 1 ";

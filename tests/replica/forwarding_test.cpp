@@ -299,6 +299,7 @@ TEST_CASE("a follower that asks for its own removal waits for the answer",
 // Would close the connection over which the answer is to come.
 TEST_CASE("a removed leader is no stranger while it owes an answer", "[replica][forwarding]") {
   Passing passing;
+  passing.group.connect();  // A leader leaves only followers that reach each other.
   passing.group.loses = [](const ServiceMessage& message) {
     return std::holds_alternative<ServiceReply>(message.body);
   };

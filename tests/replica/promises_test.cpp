@@ -499,6 +499,7 @@ TEST_CASE("a leader that removes itself answers, although a peer refuses it firs
   HandGroup group(3, {}, [&](NodeId) {
     return std::make_unique<VolatileRegister>(witness, MachineTraits{true, 0});
   });
+  group.connect();  // A leader leaves only followers that reach each other.
   const NodeId peer = group.follower();
   const NodeId leader = group.leader();
   replica::Replica& leaving = group.replica(leader);

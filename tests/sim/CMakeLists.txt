@@ -10,7 +10,7 @@ if(NOT LIBRAFT_SANITIZE)
       checkers_message_test.cpp checkers_durability_test.cpp
     USES core_model)
   raft_test(sim_liveness_test
-    SOURCES fleet_test.cpp former_leader_test.cpp liveness_test.cpp
+    SOURCES fleet_test.cpp former_leader_test.cpp liveness_test.cpp missing_links_test.cpp
     USES raft_scenarios raft_replica raft_core raft_storage raft_protocol raft_util)
   raft_test(sim_outstanding_changes_test
     SOURCES outstanding_changes_test.cpp

@@ -69,58 +69,26 @@ TEST_CASE("V38 does not expect a leader to know a silent voter's shortage", "[si
   }
 }
 
-Membership only(const Stage& stage, const std::vector<NodeId>& voters) {
-  Membership members = stage.members();
-  std::erase_if(members.members,
-                [&](const Member& each) { return std::ranges::count(voters, each.id) == 0; });
-  return members;
-}
-
-TEST_CASE("V37 takes two nodes that cannot be dialled for partitioned", "[sim][liveness]") {
+TEST_CASE("V37 takes a cut for unnoticed only on a new connection, and not for long",
+          "[sim][liveness]") {
   Profile profile = profile_of(3);
-  profile.allowed = {Fault::one_way};
+  profile.allowed = {Fault::partition};
   Yard yard(profile);
   Stage stage(yard);
   maintenance::LastingFaults faults(stage);
-  const std::vector<NodeId> followers = stage.followers();
-  const Membership remaining = only(stage, followers);
-  for (const NodeId id : followers) {
-    faults.strike(id, maintenance::LastingFaults::Kind::undialable);
-    yard.world.run_for(5s);
-    const auto& peers = yard.world.node(followers.front()).process->host().connected();
-    CHECK(faults.cannot_dial_each_other(remaining) == !peers.contains(followers.back()));
-    CHECK_FALSE(faults.cannot_dial_each_other(only(stage, {id})));
-  }
-  CHECK(faults.cannot_dial_each_other(remaining));
-}
-
-TEST_CASE("V37 does not count a dead voter when it looks for a partition", "[sim][liveness]") {
-  using Kind = maintenance::LastingFaults::Kind;
-  Profile profile = profile_of(7);
-  profile.allowed = {Fault::crash, Fault::partition, Fault::one_way};
-  Yard yard(profile);
-  Stage stage(yard);
-  maintenance::LastingFaults faults(stage);
-  const NodeId dead{1};
-  const NodeId cut_off{2};
-  const NodeId well{3};
-  const auto needs_cut_off = [&](const std::vector<NodeId>& voters) {
-    return faults.quorum_needs({cut_off}, only(stage, voters));
-  };
-  faults.strike(dead, Kind::down);
-  faults.strike(cut_off, Kind::cut_off);
-  CHECK(needs_cut_off({dead, cut_off, well}));
-  CHECK_FALSE(needs_cut_off({cut_off, well, NodeId{4}}));
-  CHECK_FALSE(needs_cut_off({dead, well}));  // The leader can see that these have no quorum.
-
-  faults.strike(NodeId{6}, Kind::undialable);
-  faults.strike(NodeId{7}, Kind::undialable);
-  CHECK(faults.cannot_dial_each_other(only(stage, {dead, NodeId{6}, NodeId{7}})));
-  CHECK_FALSE(faults.cannot_dial_each_other(only(stage, {well, NodeId{6}, NodeId{7}})));
-  CHECK_FALSE(faults.cannot_dial_each_other(only(stage, {dead, NodeId{7}})));
-
-  faults.strike(NodeId{5}, Kind::down);
-  CHECK_FALSE(faults.cannot_dial_each_other(only(stage, {dead, NodeId{5}, NodeId{6}, NodeId{7}})));
+  const std::vector<NodeId> ids = stage.followers();
+  const auto& peers = yard.world.node(ids[0]).process->host().connected();
+  yard.world.network().cut(ids[0], ids[1]);
+  yard.world.run_for(1s);
+  REQUIRE_FALSE(peers.contains(ids[1]));
+  yard.world.network().heal_all();
+  REQUIRE(yard.world.run_until([&] { return peers.contains(ids[1]); }, 10s));
+  const bool is_new = GENERATE(false, true);
+  if (!is_new) yard.world.run_for(3 * stage.timing.heartbeat);
+  faults.strike(ids[1], maintenance::LastingFaults::Kind::cut_off);
+  CHECK(faults.has_unnoticed_cut() == is_new);
+  yard.world.run_for(6s);
+  CHECK_FALSE(faults.has_unnoticed_cut());
 }
 
 TEST_CASE("a copy that an earlier comparison is just confirming is not A7", "[sim][liveness]") {

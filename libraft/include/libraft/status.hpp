@@ -62,6 +62,8 @@ struct PeerStatus {
   std::uint64_t snapshot_bytes_total = 0;
   std::optional<MemberHealth> health{};  ///< Absent: it is silent, or runs a release before 0.3.
   bool snapshot_failed = false;  ///< It needs a snapshot, and the last attempt to send one failed.
+  /// Its connection broke, or it has not answered in this group for an election timeout.
+  bool is_silent = false;
 };
 
 /// The versions of a member, as it told this node. Both are absent while it is not connected.
@@ -169,6 +171,10 @@ struct Status {
   /// Why this node could not write its last snapshot. Absent again once one succeeds. A durable
   /// machine writes snapshots only for peers, so there it is also absent while no peer needs one.
   std::optional<Error> snapshot_failure{};
+  /// Why a change of members or a promotion waits for links between nodes, for example "node 4
+  /// stays a learner until it reaches a majority of the voters". Empty: this node knows of no such
+  /// wait. Only the leader and the learner itself know why a promotion waits.
+  std::string change_waits_for{};
 
   /// The health of a member, from `member_versions`. Absent: this node does not know it.
   std::optional<MemberHealth> health_of(NodeId member) const {

@@ -10,6 +10,7 @@
 #include "core/quorum.hpp"
 #include "maintenance/lasting_faults.hpp"
 #include "maintenance/maintenance.hpp"
+#include "sim/checkers/successors.hpp"
 
 namespace raft::sim::maintenance {
 namespace {
@@ -114,12 +115,12 @@ class MemberChanger {
 
   /// Makes a random membership change, and checks that it does not stop client writes (V37).
   /// `before` says which writes the group accepted before the change, for example only those that
-  /// free disk space. Returns whether the group still accepts them.
+  /// free disk space. Returns whether the group still accepts them, and further changes.
   bool changes(Writes before) {
     bool is_excused = !faults_.are_noticeable();
     const std::string from = to_string(stage_.members());
     const NodeId leader = stage_.leader();
-    const std::vector<NodeId> cut_off = faults_.cut_off_unseen();
+    const bool has_unnoticed_cut = faults_.has_unnoticed_cut();
     if (chance(random_, 25)) {
       lets_join(is_excused);
     } else {
@@ -133,13 +134,31 @@ class MemberChanger {
     const std::string what =
         " after a change of the members " + from + " to " + newest_members() + faults_.describe();
     stage_.require(is_excused || has_sound_member(), "V37", "no state is sound" + what);
-    // Writes may stop if the change removed or demoted the leader, and too many of the remaining
-    // voters are cut off, or cannot dial each other, to form a quorum.
-    const bool is_partitioned =
-        !stage_.members().is_voter(leader) && (faults_.quorum_needs(cut_off, stage_.members()) ||
-                                               faults_.cannot_dial_each_other(stage_.members()));
-    stage_.require(is_excused || is_partitioned || goes_on, "V37", "writes stop" + what);
-    return goes_on;
+    // Only a leader that gives up its vote depends on what its followers have noticed.
+    const bool is_misled = has_unnoticed_cut && !stage_.members().is_voter(leader);
+    stage_.require(is_excused || is_misled || goes_on, "V37", "writes stop" + what);
+    return goes_on && completes(is_excused);
+  }
+
+  bool may_wait() const { return stage_.leader() && lacks_successor(world_, stage_.leader()); }
+
+  /// Checks that a joint membership ends (V38). If the network leaves its leader no successor, this
+  /// mends the network first, and returns false because the recorded faults no longer apply.
+  bool completes(bool is_excused) {
+    const auto has_ended = [&] { return !stage_.members().is_joint(); };
+    if (is_excused || has_ended()) return true;
+    const Duration patience = time_to_find_successor(stage_.timing);
+    world_.run_until([&] { return has_ended() || may_wait(); }, patience);
+    const bool waits = may_wait();
+    if (waits) {
+      note(world_, {}, "a change waits until the network is mended");
+      world_.network().heal_all();
+      world_.run_until(has_ended, patience);
+    }
+    stage_.require(has_ended() || may_wait(), "V38",
+                   "the joint membership " + to_string(stage_.members()) + " does not end" +
+                       faults_.describe());
+    return !waits;
   }
 
   /// Whether the majority with space needs a voter that the change removes or demotes, and that
@@ -246,6 +265,7 @@ class MemberChanger {
                   : std::string("a change ends with ") + to_string(result.code()));
       if (result || !must_succeed || world_.checkers().membership().index != change.expected_index)
         return;
+      if (may_wait()) return;
       stage_.require(world_.now() < end, "V38",
                      "a harmless change of the members " + to_string(stage_.members()) +
                          " is refused: " + result.error().detail + faults_.describe());
@@ -268,7 +288,8 @@ class MemberChanger {
                               !faults_.has(Kind::undialable) && !faults_.is_silent(stage_.leader());
     const auto is_member = [&] { return stage_.members().find(id) != nullptr; };
     if (!world_.run_until(is_member, must_succeed ? limit() : stage_.patience())) {
-      stage_.require(!must_succeed, "V38", node_name(id) + " cannot join" + faults_.describe());
+      stage_.require(!must_succeed || may_wait(), "V38",
+                     node_name(id) + " cannot join" + faults_.describe());
       return world_.stop(id);
     }
     const auto votes = [&] {

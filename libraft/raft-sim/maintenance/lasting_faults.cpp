@@ -4,7 +4,6 @@
 #include <array>
 #include <chrono>
 
-#include "core/quorum.hpp"
 #include "maintenance/maintenance.hpp"
 #include "sim/faults/damage.hpp"
 #include "storage/disk_space.hpp"
@@ -42,7 +41,7 @@ void LastingFaults::strike(NodeId id, Kind kind) {
       stage_.chance(50) ? world_.crash(id) : world_.stop(id);
       break;
     case Kind::cut_off:
-      world_.cut_off(id);
+      cut_off(id);
       break;
     case Kind::stalled:
       node.disk_weather->stalled_until = world_.now() + std::chrono::hours(1);
@@ -72,6 +71,18 @@ void LastingFaults::strike(NodeId id, Kind kind) {
   }
   struck_.emplace(id, Struck{kind});
   note(world_, id, row.name);
+}
+
+void LastingFaults::cut_off(NodeId id) {
+  world_.cut_off(id);
+  for (const NodeId node : world_.up()) {
+    replica::Host& host = world_.node(node).process->host();
+    for (const auto& [peer, hello] : host.connected()) {
+      if ((node == id || peer == id) && !host.last_heartbeat(peer)) {
+        cut_unheard_.emplace_back(node, peer);
+      }
+    }
+  }
 }
 
 void LastingFaults::leave_behind(NodeId id) {
@@ -189,29 +200,11 @@ bool LastingFaults::are_noticeable() const {
   });
 }
 
-std::vector<NodeId> LastingFaults::cut_off_unseen() const {
-  std::vector<NodeId> ids;
-  for (const auto& [id, struck] : struck_) {
-    if (struck.kind == Kind::cut_off && id != stage_.leader() && is_connected_with_leader(id)) {
-      ids.push_back(id);
-    }
-  }
-  return ids;
-}
-
-bool LastingFaults::quorum_needs(const std::vector<NodeId>& cut_off,
-                                 const Membership& members) const {
-  const auto votes = [&](NodeId id) { return can_vote(id); };
-  const auto is_seen = [&](NodeId id) { return votes(id) || std::ranges::count(cut_off, id) > 0; };
-  return core::has_quorum(members, is_seen) && !core::has_quorum(members, votes);
-}
-
-bool LastingFaults::cannot_dial_each_other(const Membership& members) const {
-  const auto votes = [&](NodeId id) { return can_vote(id); };
-  const std::vector<NodeId> ids = members.voters();
-  const auto voting = std::ranges::count_if(ids, votes);
-  return voting > 1 && core::has_quorum(members, votes) &&
-         voting == std::ranges::count_if(ids, [&](NodeId id) { return is_undialable(id); });
+bool LastingFaults::has_unnoticed_cut() const {
+  return std::ranges::any_of(cut_unheard_, [&](const auto& link) {
+    const auto& [node, peer] = link;
+    return world_.is_up(node) && world_.node(node).process->host().connected().contains(peer);
+  });
 }
 
 bool LastingFaults::needs_snapshot(NodeId id) const {

@@ -6,6 +6,7 @@
 #include <map>
 #include <optional>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "scenarios/stage.hpp"
@@ -65,15 +66,9 @@ class LastingFaults {
   bool needs_snapshot(NodeId id) const;
   /// Whether the leader has had the time and the evidence to notice every fault.
   bool are_noticeable() const;
-  /// Returns the followers that have a `cut_off` fault but are still connected to the leader. The
-  /// leader cannot notice such a fault. This happens if the leader's node was added after the
-  /// partition began, so that the partition does not cover its links.
-  std::vector<NodeId> cut_off_unseen() const;
-  /// Whether the members that can vote make a quorum only together with the nodes `cut_off`.
-  bool quorum_needs(const std::vector<NodeId>& cut_off, const Membership& members) const;
-  /// Whether two or more voters can vote and make a quorum, but none of them can be dialled. Each
-  /// may still dial the leader, which then cannot notice that they are partitioned.
-  bool cannot_dial_each_other(const Membership& members) const;
+  /// Whether a connection is still open that was cut before its first heartbeat had arrived. Its
+  /// node counts that peer as reachable until the connection times out.
+  bool has_unnoticed_cut() const;
 
  private:
   struct Struck {
@@ -83,6 +78,7 @@ class LastingFaults {
     std::optional<Duration> noticeable_at{};
   };
 
+  void cut_off(NodeId id);
   bool damage(NodeId id);
   /// False if the node is down or cut off, or if its disk is stalled or full.
   bool can_vote(NodeId id) const;
@@ -93,6 +89,8 @@ class LastingFaults {
   Stage& stage_;
   World& world_;
   std::map<NodeId, Struck> struck_;
+  /// Nodes, each with a peer whose connection was cut before its first heartbeat.
+  std::vector<std::pair<NodeId, NodeId>> cut_unheard_;
   Duration shortage_noticeable_at_{0};
 };
 

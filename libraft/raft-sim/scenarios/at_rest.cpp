@@ -42,6 +42,7 @@ struct RestJudge {
     if (status.shortage || status.damage) return "shortage";
     if (status.version != newer_release(world.subject())) return "version";
     if (!status.version_waits_for.empty()) return "version_waits_for";
+    if (!status.change_waits_for.empty()) return "change_waits_for";
     // Accept an outdated address if the run both moves nodes and changes the membership. A delayed
     // membership change may restore a node's old address, which stays until the node next starts.
     const bool may_be_old =
@@ -54,7 +55,7 @@ struct RestJudge {
     if (status.peers.size() != (leads ? members.members.size() - 1 : 0)) return "peers";
     for (const PeerStatus& peer : status.peers) {
       if (peer.match != status.last_index || peer.receiving_snapshot) return "match";
-      if (peer.since_contact > beat) return "since_contact";
+      if (peer.since_contact > beat || peer.is_silent) return "since_contact";
       if (status.is_asleep) continue;
       if (peer.round_trip <= Duration{0} || peer.round_trip > beat) return "round_trip";
       if (is_wrong(peer.health)) return "health of a peer";

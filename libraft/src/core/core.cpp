@@ -131,6 +131,7 @@ void Core::deliver(const Message& message) {
   const bool led = is_leader();
   std::visit([&](const auto& body) { on(message, body); }, message.body);
   if (hard_.commit > commit && !led) check_commit(message, commit);
+  leave_joint_if_due();  // The message may be the report that the leader has waited for.
 }
 
 /// A follower commits no more than the message allows and proves to match (C3). Otherwise it could
@@ -306,9 +307,9 @@ Ready Core::take_ready(Instant now) {
   now_ = std::max(now_, now);
   bool stages = true;
   if (Leader* leader = leading()) {
-    // A healing leader must send its successor the whole log. It cannot wait for a commit first,
-    // because that may need a snapshot that it cannot send.
-    const Index committed = leader->transfer && lacks_machine() ? log_.last_index() : hard_.commit;
+    // A leader must send its successor the whole log. It cannot wait for a commit first, because
+    // that may need a snapshot that it cannot send.
+    const Index committed = leader->transfer ? log_.last_index() : hard_.commit;
     stages = leader->group_commit.release(log_.last_index(), log_.stable(), committed, now_);
     send_timeout_now_if_ready();
     begin_read_round();

@@ -1,6 +1,8 @@
 // Reports whether this node and its group have free disk space, and how slow this node's disk and
 // state machine are.
 #include <algorithm>
+#include <utility>
+#include <variant>
 
 #include "core/core.hpp"
 #include "core/quorum.hpp"
@@ -35,6 +37,17 @@ Health Core::health() const {
   const Duration timeout = options_.timing.election_timeout;
   return {state, applied_index(), syncs_.at(now_, writing_since(), timeout),
           applies_.pace().at(now_, applying_since(), timeout)};
+}
+
+// The driver can judge the links to a new membership only after the append that has brought it, and
+// by then the answer to that append is queued.
+void Core::decline_leadership(bool declines) {
+  if (std::exchange(declines_, declines) == declines) return;
+  const auto renew = [&]<class Body>(Body& body) {
+    if constexpr (requires { body.mark.health; }) body.mark.health = health();
+  };
+  for (Message& message : claims_) std::visit(renew, message.body);
+  for (Message& message : ready_.send) std::visit(renew, message.body);
 }
 
 std::optional<Instant> Core::writing_since() const {

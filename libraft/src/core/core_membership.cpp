@@ -7,10 +7,22 @@
 #include "util/assert.hpp"
 
 namespace raft::core {
+namespace {
+
+bool one_more_enlarges_majority(std::size_t voters) { return voters % 2 == 1; }
+
+/// Whether a node reports that it reaches no majority, or will be able to report that only later.
+/// Its report has no room for it while it restores a snapshot or has applied nothing.
+bool may_lack_majority(const Health& health) {
+  return health.declines() || health.state == Health::State::restoring ||
+         (health.state == Health::State::serving && health.applied == Index{});
+}
+
+}  // namespace
 
 Result<EntryId> Core::change_membership(const MembershipChange& change, Instant now) {
   now_ = std::max(now_, now);
-  const Leader* leader = leader_state();
+  Leader* leader = leading();
   if (leader == nullptr) return Errc::not_leader;
   if (leader->transfer) return Errc::transferring;
   // Thesis 4.1 with Ongaro's correction of 2015: first an entry of this term must be committed.
@@ -18,9 +30,7 @@ Result<EntryId> Core::change_membership(const MembershipChange& change, Instant 
     return Error{Errc::transferring,
                  "the leader is new and has not committed an entry of its term yet"};
   }
-  if (!change_is_possible()) {
-    return Error{Errc::conflict, "another membership change is under way"};
-  }
+  if (!change_is_possible()) return change_under_way();
   const LoggedMembership current = membership();
   if (change.expected_index && *change.expected_index != current.index) {
     return Error{Errc::conflict, "the membership in force was set at " + to_string(current.index)};
@@ -34,6 +44,7 @@ Result<EntryId> Core::change_membership(const MembershipChange& change, Instant 
   if (!change.force) {
     if (auto refusal = objection_to_change(*next)) return *std::move(refusal);
   }
+  leader->is_change_forced = change.force;
   return append_membership(*std::move(next));
 }
 
@@ -53,6 +64,44 @@ bool Core::raise_version(ClusterVersion version, Instant now) {
 /// One change at a time: the last one must be committed and complete.
 bool Core::change_is_possible() const {
   return membership().index <= hard_.commit && !membership().membership->is_joint();
+}
+
+Error Core::change_under_way() const {
+  const std::string why = why_joint_stays();
+  return {Errc::conflict,
+          "another membership change is under way" + (why.empty() ? "" : ": " + why)};
+}
+
+// A follower infers the wait: otherwise the entry that ends a joint membership follows its commit
+// at once.
+std::string Core::why_joint_stays() const {
+  const Membership& current = *membership().membership;
+  if (!current.is_joint() || membership().index > hard_.commit || !leader_at_hand()) return {};
+  const std::vector<NodeId> voters = current.voters();
+  if (is_leader() ? !waits_for_successor() : std::ranges::count(voters, leader_) > 0) return {};
+  std::string list;
+  for (const NodeId id : voters) list += (list.empty() ? "" : ", ") + to_string(id);
+  return "node " + to_string(leader_) + " keeps its vote until one of the new voters (" + list +
+         ") reaches a majority of both the old and the new voters";
+}
+
+std::string Core::change_waits_for() const {
+  if (!change_is_possible()) return why_joint_stays();
+  const Membership& current = *membership().membership;
+  std::string text;
+  const auto declines = [&](NodeId id) {
+    if (id == options_.id) return health().declines();
+    if (!is_leader()) return false;
+    const Progress& peer = leader_state()->peers.at(id);
+    return peer.health.declines() && !peer.is_silent(now_, options_.timing.election_timeout);
+  };
+  for (const Member& member : current.members) {
+    if (member.role != Role::learner || !member.promote || !declines(member.id)) continue;
+    if (!one_more_enlarges_majority(current.voters().size())) break;
+    text += (text.empty() ? "node " : "; node ") + to_string(member.id) +
+            " stays a learner until it reaches a majority of the voters";
+  }
+  return text;
 }
 
 EntryId Core::append_membership(Membership next) {
@@ -122,7 +171,9 @@ void Core::membership_committed(const LoggedMembership& current) {
     // successor is asked to campaign at once instead of after an election timeout.
     note(NoteKind::stepped_down_removed, {}, current.index);
     for (auto& [id, peer] : leading()->peers) send_heartbeat(id, peer);
-    if (const NodeId successor = best_successor(outlook())) claim(successor, TimeoutNow{});
+    // A second candidate beside the target of a transfer could split the votes.
+    const NodeId successor = asked_to_campaign() ? asked_to_campaign() : best_successor(outlook());
+    if (successor) claim(successor, TimeoutNow{});
   }
   if (is_leader() || removed()) become_follower(hard_.term, is_leader() ? NodeId{} : leader_);
 }
@@ -133,8 +184,24 @@ void Core::leave_joint_if_due() {
   if (leader == nullptr || hard_.commit < leader->term_start) return;
   const LoggedMembership& current = membership();
   if (!current.membership->is_joint() || current.index > hard_.commit) return;
+  // The target of a transfer would lose its election to an entry that it lacks.
+  if (asked_to_campaign() || waits_for_successor()) return;
   note(NoteKind::joint_left, {}, current.index);
   append_membership(leave(*current.membership));
+}
+
+/// On a leader in a joint membership: whether it would give up its vote to voters that cannot elect
+/// a successor. It sees only its own links, so it relies on their reports. The answer that
+/// acknowledges the joint entry already covers both halves: see decline_leadership().
+bool Core::waits_for_successor() const {
+  const Leader& leader = *leader_state();
+  const auto could_lead = [&](NodeId id) {
+    if (id == options_.id) return true;
+    const Progress& peer = leader.peers.at(id);
+    return peer.match >= membership().index && !peer.health.declines();
+  };
+  return !leader.is_change_forced &&
+         std::ranges::none_of(membership().membership->voters(), could_lead);
 }
 
 // Thesis 4.2.1: rounds of replication, each up to what the log held when it began. A round that
@@ -159,6 +226,7 @@ void Core::promote_learners() {
   if (leader == nullptr || leader->transfer || hard_.commit < leader->term_start) return;
   if (!change_is_possible()) return;
   MembershipChange change;
+  NodeId doubtful;
   for (const Member& member : membership().membership->members) {
     if (member.role != Role::learner || !member.promote) continue;
     const auto peer = leader->peers.find(member.id);
@@ -166,7 +234,18 @@ void Core::promote_learners() {
     const bool can_write = !peer->second.is_silent(now_, options_.timing.election_timeout) &&
                            why_stateless(member.id) == nullptr &&
                            why_cannot_write(member.id, Space::needed) == nullptr;
-    if (peer->second.catch_up->caught_up && can_write) change.promote.push_back(member.id);
+    if (!peer->second.catch_up->caught_up || !can_write) continue;
+    if (!may_lack_majority(peer->second.health)) {
+      change.promote.push_back(member.id);
+    } else if (!doubtful) {
+      doubtful = member.id;
+    }
+  }
+  // A voter that reaches only the leader is of no use in an election, so it must not enlarge the
+  // majority.
+  if (doubtful && !one_more_enlarges_majority(membership().membership->voters().size() +
+                                              change.promote.size())) {
+    change.promote.push_back(doubtful);
   }
   if (change.promote.empty()) return;
   Result<Membership> next = enter(*membership().membership, change);

@@ -29,6 +29,7 @@ Result<NodeId> Core::transfer_leadership(NodeId target, Instant now) {
   }
   note(NoteKind::transfer_started, target);
   leader->transfer = Transfer{target, now_ + options_.timing.election_timeout};
+  leave_joint_if_due();  // It may have waited for the transfer that this one replaces.
   return target;
 }
 
@@ -39,16 +40,19 @@ void Core::send_timeout_now_if_ready() {
   const Progress& peer = leader.peers.at(leader.transfer->target);
   if (peer.match != log_.last_index()) return;
   // The other nodes grant a forced vote only to a candidate that they know as a voter.
-  // A healing leader cannot wait for the commit, which may need a snapshot that it cannot send.
-  const bool was_voter =
-      log_.membership_at(hard_.commit).membership->is_voter(leader.transfer->target);
-  if (membership().index > hard_.commit && !(lacks_machine() && was_voter)) return;
+  if (!log_.membership_at(hard_.commit).membership->is_voter(leader.transfer->target)) return;
   // A forced vote ignores lease promises, so this leader's lease ends here.
   if (options_.lease_reads && !leader.lease.is_given_up()) note(NoteKind::lease_dropped);
   leader.lease.give_up();
   note(NoteKind::transfer_sent, leader.transfer->target);
   leader.transfer->sent = true;
   claim(leader.transfer->target, TimeoutNow{});
+}
+
+/// On a leader: the target of the pending transfer, once TimeoutNow has left. Otherwise 0.
+NodeId Core::asked_to_campaign() const {
+  const std::optional<Transfer>& transfer = leader_state()->transfer;
+  return transfer && transfer->sent ? transfer->target : NodeId{};
 }
 
 void Core::check_transfer() {
@@ -61,6 +65,7 @@ void Core::abort_transfer() {
   note(NoteKind::transfer_aborted, leader.transfer->target);
   leader.unwilling = leader.transfer->target;
   leader.transfer.reset();
+  leave_joint_if_due();
 }
 
 void Core::on(const Message& message, const TimeoutNow&) {

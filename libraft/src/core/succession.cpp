@@ -17,7 +17,7 @@ constexpr Duration full_before_handover = std::chrono::seconds(2);
 /// For how many election timeouts a leader must be slow before it transfers leadership. Each such
 /// transfer doubles the wait, up to `slow_doublings_max` times.
 constexpr int slow_before_handover = 4;
-/// The doubled wait is reset after this many election timeouts without a transfer for slowness.
+/// The doubled wait is reset after this many election timeouts without a doubling.
 constexpr int handovers_forgotten_after = 240;
 
 constexpr int slow_doublings_max = 4;
@@ -172,12 +172,17 @@ std::optional<Error> objection_to(NodeId target, const Outlook& outlook) {
 Succession::Advice Succession::advise(const Outlook& outlook) {
   const Instant now = outlook.now;
   if (now - doubled_at_ > handovers_forgotten_after * outlook.election_timeout) doublings_ = 0;
+  // This node leads still or again, and no other has led since its handover.
+  const bool has_failed = std::exchange(has_left_for_space_, false);
+  if (has_failed) double_wait(now);
+  const Duration wait = outlook.election_timeout * (1 << doublings_);
+  if (has_failed) full_again_at_ = now + wait;
+  const bool is_full = now - outlook.full_since.value_or(now) >= full_before_handover;
   const std::optional<Trouble> slowness = lasting_slowness(outlook);
-  const Duration stuck_for = outlook.election_timeout * (1 << doublings_);
-  const bool is_late = now - outlook.applying_since.value_or(now) >= stuck_for;
+  const bool is_late = now - outlook.applying_since.value_or(now) >= wait;
   const std::pair<bool, Trouble> troubles[] = {
       {!outlook.own.can_lead(), Trouble::no_machine},
-      {now - outlook.full_since.value_or(now) >= full_before_handover, Trouble::full_disk},
+      {is_full && now >= full_again_at_, Trouble::full_disk},
       {is_disk_stuck_alone(outlook), Trouble::stuck_disk},
       {is_late && !outlook.is_under_load, Trouble::stuck_machine},
       {slowness.has_value(), slowness.value_or(Trouble::slow_disk)}};
@@ -187,10 +192,8 @@ Succession::Advice Succession::advise(const Outlook& outlook) {
     const NodeId to =
         best_of(outlook, [&](const Progress& peer) { return is_remedy(peer, trouble, outlook); });
     if (!to) continue;
-    if (trouble >= Trouble::stuck_machine) {
-      doublings_ = std::min(doublings_ + 1, slow_doublings_max);
-      doubled_at_ = now;
-    }
+    if (trouble >= Trouble::stuck_machine) double_wait(now);
+    has_left_for_space_ = trouble == Trouble::full_disk;
     slow_for_ = {};
     return {Handover{to, trouble, outlook.own}};
   }
@@ -198,6 +201,11 @@ Succession::Advice Succession::advise(const Outlook& outlook) {
   return {std::nullopt, outlook.hand_over_when_slow &&
                             now - since >= outlook.election_timeout / 2 &&
                             !are_disks_tested(outlook, since)};
+}
+
+void Succession::double_wait(Instant now) {
+  doublings_ = std::min(doublings_ + 1, slow_doublings_max);
+  doubled_at_ = now;
 }
 
 std::optional<Trouble> Succession::lasting_slowness(const Outlook& outlook) {

@@ -55,17 +55,26 @@ class Succession {
   /// Decides whether the leader should transfer leadership. The leader calls this at each tick,
   /// unless a transfer is already under way.
   Advice advise(const Outlook& outlook);
+  /// This node has heard from another leader, so its last handover has not failed.
+  void another_leads() {
+    has_left_for_space_ = false;
+    full_again_at_ = {};
+  }
 
  private:
+  void double_wait(Instant now);
   std::optional<Trouble> lasting_slowness(const Outlook& outlook);
 
   Duration slow_for_{0};  ///< Grows while this leader is slow, and shrinks while it is not.
   Instant advised_at_{};
   /// How often this node has recently transferred leadership because it was slow or its state
-  /// machine was stuck. The count is capped. Each transfer doubles how long the leader must be slow
-  /// before the next one. Otherwise a load that slows every leader would cause constant transfers.
+  /// machine was stuck, or has failed to transfer it for a full disk. The count is capped. Each
+  /// such transfer doubles the wait before the next one. Otherwise a load that slows every leader,
+  /// or a successor that cannot win, would cause constant transfers.
   int doublings_ = 0;
   Instant doubled_at_{};
+  bool has_left_for_space_ = false;  ///< The outcome of a handover for a full disk is open.
+  Instant full_again_at_{};          ///< No handover for a full disk begins before.
 };
 
 }  // namespace raft::core

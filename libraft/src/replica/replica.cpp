@@ -214,8 +214,13 @@ void Replica::tell_trouble(Instant now) {
     trouble = "ignoring the connected node " + to_string(member.id) + ": " + id_is_taken(member);
   }
   if (trouble.empty()) trouble = snapshots_.stuck_peers();
+  Duration patience = context_.is_healing() ? stuck : Duration{0};
+  if (trouble.empty() && core_.is_leader()) {
+    trouble = core_.change_waits_for();
+    patience = 2 * context_.options.timing.election_timeout;  // New nodes must connect first.
+  }
   if (trouble.empty()) return tell_trouble_at_.reset();
-  if (!tell_trouble_at_) tell_trouble_at_ = context_.is_healing() ? now + stuck : now;
+  if (!tell_trouble_at_) tell_trouble_at_ = now + patience;
   if (now < *tell_trouble_at_) return;
   tell_trouble_at_ = now + std::chrono::minutes(1);
   RAFT_LOG(context_.ports.log, warning, trouble);
@@ -247,6 +252,8 @@ void Replica::pump() try {
   while (!context_.has_failed()) {
     requests_.ask_leader();
     if (!core_.has_ready()) break;
+    // The answers of this turn must report on the members and the leader that it has brought.
+    core_.decline_leadership(!upkeep_.may_lead());
     core::Ready ready = core_.take_ready(sleep_.now());
     // Checked before anything is sent or written, so that an error stays in this process.
     const auto violation = core::check_invariants(core_, previous_);

@@ -71,6 +71,7 @@ Status Replica::status() const {
   status.version = core_.log().membership_at(core_.commit()).membership->version;
   status.member_versions = versions_.of_members(*status.membership.membership);
   status.version_waits_for = versions_.waits_for(*status.membership.membership);
+  if (!context_.has_failed()) status.change_waits_for = core_.change_waits_for();
   std::tie(status.voters_reached, status.voters_needed) = context_.voters_in_reach();
   status.pending_proposals = requests_.callers().writes();
   status.pending_reads = requests_.callers().reads();
@@ -91,6 +92,7 @@ Status Replica::status() const {
       view.id = id;
       view.match = peer.match;
       view.since_contact = awake_at - peer.last_heard;
+      view.is_silent = peer.is_silent(awake_at, context_.options.timing.election_timeout);
       view.round_trip = peer.round_trip;
       view.receiving_snapshot = peer.state == core::Progress::State::snapshot;
       view.snapshot_failed = peer.snapshot_failures > 0;

@@ -31,6 +31,14 @@ Error refusal_after(const Error& failure, const core::Core& core) {
   }
 }
 
+/// The error of a request that ends before its answer, with the detail `usual` or a better one.
+Error overdue(const Caller& caller, const core::Core& core, const char* usual) {
+  const bool has_begun =
+      std::holds_alternative<Change>(caller.request) && caller.event.what != Awaited::leader;
+  const std::string why = has_begun ? core.why_joint_stays() : "";
+  return {Errc::timed_out, why.empty() ? usual : why};
+}
+
 }  // namespace
 
 Requests::Requests(Context& context, Sleep& sleep, Refusal without_state)
@@ -159,7 +167,7 @@ std::optional<Error> Requests::reason_to_refuse(const Caller& caller, bool begin
   if (proposal != nullptr) return reason_to_refuse(proposal->command, begins);
   const MembershipChange& change = std::get<Change>(request).what;
   if (change.expected_index && !caller.from && has_open_change_before(newest_ticket)) {
-    return Error{Errc::conflict, "another membership change is under way"};
+    return core_.change_under_way();
   }
   const Result<void> checked = core::check_size(change);
   return checked ? std::nullopt : std::optional(checked.error());
@@ -442,15 +450,16 @@ void Requests::cancel(Ticket ticket) {
     // The leader will probably refuse this attempt too, which tells more than unknown_outcome.
     return callers_.hurry(ticket, sleep_.now() + last_answer_wait);
   }
-  give_up(ticket, {Errc::timed_out, detail::phrase::cancelled});
+  give_up(ticket, overdue(*caller, core_, detail::phrase::cancelled));
 }
 
 void Requests::expire() {
   const Instant now = sleep_.now();
   while (const auto ticket = callers_.due(now)) {
-    const bool found_no_leader = callers_.at(*ticket).event.what == Awaited::leader;
-    give_up(*ticket, found_no_leader ? no_leader(callers_.at(*ticket).request)
-                                     : Error{Errc::timed_out, "no answer within the deadline"});
+    const Caller& caller = callers_.at(*ticket);
+    give_up(*ticket, caller.event.what == Awaited::leader
+                         ? no_leader(caller.request)
+                         : overdue(caller, core_, "no answer within the deadline"));
   }
 }
 
@@ -459,7 +468,7 @@ Error Requests::no_leader(const Request& request) const {
   const auto* change = std::get_if<Change>(&request);
   if (change != nullptr && change->objection) return *change->objection;
   if (context_.told_leader && change != nullptr && !core_.change_is_possible())
-    return {Errc::conflict, "another membership change is under way"};
+    return core_.change_under_way();
   if (context_.told_leader)
     return {Errc::no_leader, "node " + to_string(context_.told_leader) + " takes no requests"};
   const auto [reached, needed] = context_.voters_in_reach();

@@ -55,7 +55,8 @@ void check_electable(Ghost& ghost);
 void check_succession(Report& report, const Membership& before, const Membership& after);
 /// One change at a time, none before an entry of the leader's own term is committed.
 void check_changes(Ghost& ghost, const WatchedNode& leader, const Sight& now);
-/// A leader that knows what is committed leaves a committed joint membership at once (M6).
+/// A leader that knows what is committed leaves a committed joint membership at once (M6), unless
+/// it has asked a successor to campaign, or each new voter lacks the entry or declines to lead.
 void check_leaving(Ghost& ghost, const WatchedNode& leader, const Sight& now);
 /// Of the base that a node's log begins at, or that is offered (P1, M9).
 void check_snapshot_meta(Ghost& ghost, NodeId node, const SnapshotMeta& meta);

@@ -7,6 +7,7 @@
 #include "core/describe.hpp"
 #include "core/quorum.hpp"
 #include "protocol/features.hpp"
+#include "sim/checkers/successors.hpp"
 #include "sim/world/world.hpp"
 
 namespace raft::sim {
@@ -295,6 +296,7 @@ void Conduct::turn_ended() {
       require(false, id, "A12", "has told its program of another leader than it knows");
     }
     if (!replica->failure() && replica->core().is_leader()) check_directories(id, *replica);
+    check_joint(id, *replica);
     for (const Message& request : group.stale_requests.take_unanswered(replica->core())) {
       require(replica->failure() || must_ignore(id, request.from), id, "T5",
               "has a newer term, and does not answer " + describe(request));
@@ -302,6 +304,24 @@ void Conduct::turn_ended() {
     const bool was_asleep = std::exchange(group.is_asleep, replica->is_asleep());
     if (group.is_asleep && !was_asleep) check_sleep(id, *replica);
   }
+}
+
+/// check_leaving() accepts a wait for which the followers' reports give a reason. This checks that
+/// the network gives one too.
+void Conduct::check_joint(GroupId group, const replica::Replica& replica) {
+  const core::Core& core = replica.core();
+  const LoggedMembership& current = core.membership();
+  const bool stays = !replica.failure() && core.is_leader() && current.membership->is_joint() &&
+                     core.commit() >= std::max(current.index, core.leader_state()->term_start);
+  std::optional<Duration>& since = groups_[group].could_leave_since;
+  if (!stays) return since.reset();
+  if (lacks_successor(world_, node_.id, group)) {
+    world_.effects().reach("a leader waits for a successor");
+    return since.reset();
+  }
+  since = since.value_or(world_.now());
+  require(world_.now() - *since <= time_to_find_successor(core.options().timing), group, "M6",
+          "stays in a joint membership, although a new voter reaches both majorities");
 }
 
 void Conduct::group_closed(GroupId group) {

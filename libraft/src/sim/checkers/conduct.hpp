@@ -75,6 +75,8 @@ class Conduct {
     /// so that the next turn_ended() can check that the progress has not changed.
     std::map<NodeId, Credit> credits;
     StaleRequests stale_requests;
+    /// Since when this leader has stayed in a joint membership that the network allows it to leave.
+    std::optional<Duration> could_leave_since;
   };
 
   static Credit credit_of(const core::Core& leader, NodeId peer);
@@ -82,6 +84,7 @@ class Conduct {
   void check_read(GroupId group, NodeId asker, const std::function<void()>& deliver);
   void check_sleep(GroupId group, const replica::Replica& replica);
   void check_directories(GroupId group, const replica::Replica& leader);
+  void check_joint(GroupId group, const replica::Replica& replica);
   void check_peers();
   Instant now() const;
 

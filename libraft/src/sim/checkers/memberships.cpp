@@ -68,6 +68,16 @@ void check_leaving(Ghost& ghost, const WatchedNode& leader, const Sight& now) {
   const LoggedMembership& newest = leader.log.membership();
   if (!newest.membership->is_joint() || newest.index > now.commit) return;
   if (now.commit < now.term_start) return;
+  const core::Leader& state = *leader.core->leader_state();
+  if (state.transfer && state.transfer->sent) return;
+  const auto could_lead = [&](NodeId id) {
+    const auto peer = state.peers.find(id);
+    return peer == state.peers.end() ||
+           (peer->second.match >= newest.index && !peer->second.health.declines());
+  };
+  if (!state.is_change_forced && std::ranges::none_of(newest.membership->voters(), could_lead)) {
+    return;
+  }
   ghost.report.violated("M6", node_name(leader.id) + " does not leave the joint membership of " +
                                   to_string(newest.index));
 }

@@ -71,6 +71,16 @@ void Network::heal_all() {
   for (const auto& stream : streams_) stream->paths_changed();
 }
 
+bool Network::is_clear(NodeId a, NodeId b) const {
+  const auto passes = [&](NodeId from, NodeId to) {
+    const auto found = paths_.find({from, to});
+    if (found == paths_.end()) return true;
+    const Path& way = found->second;
+    return !way.is_blocked && way.bytes_per_second == 0 && way.delay == Duration{0};
+  };
+  return !cuts_.contains(unordered(a, b)) && passes(a, b) && passes(b, a);
+}
+
 std::size_t Network::connections_between(NodeId a, NodeId b) const {
   return static_cast<std::size_t>(std::count_if(
       streams_.begin(), streams_.end(),

@@ -71,6 +71,9 @@ class Network {
   void heal(NodeId a, NodeId b);
   void heal_all();
 
+  /// Whether no block, cut, limit or delay is set between the two, in either direction.
+  bool is_clear(NodeId a, NodeId b) const;
+  bool is_port_open(NodeId node) const { return !closed_ports_.contains(node); }
   /// Connections of which at least one end does not know that they are gone, of every purpose.
   std::size_t connections_between(NodeId a, NodeId b) const;
 

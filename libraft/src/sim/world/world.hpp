@@ -157,6 +157,7 @@ class World {
   const Subject& subject() const { return subject_; }
   Events& events() { return events_; }
   Network& network() { return network_; }
+  const Network& network() const { return network_; }
   Trace& trace() { return trace_; }
   Effects& effects() { return effects_; }
   /// Null but for runs that are repeated to explain them.

@@ -1,0 +1,42 @@
+#include "sim/checkers/successors.hpp"
+
+#include <algorithm>
+
+#include "core/quorum.hpp"
+#include "sim/world/world.hpp"
+
+namespace raft::sim {
+
+bool lacks_successor(const World& world, NodeId leader, GroupId group) {
+  const core::Core& leading = world.replica(leader, group)->core();
+  const LoggedMembership& joint = leading.membership();
+  const Membership& members = *joint.membership;
+  const std::vector<NodeId> voters = members.voters();
+  if (!members.is_joint() || joint.index > leading.commit()) return false;
+  if (std::ranges::count(voters, leader) > 0) return false;
+
+  const auto runs = [&](NodeId id) {
+    return world.has(id) && world.works(id, group) && !world.is_paused(id) &&
+           members.names(id, world.node(id).instance);
+  };
+  const auto connects = [&](NodeId from, NodeId to) {
+    if (world.node(from).process->host().connected().contains(to)) return true;
+    return world.replica(from, group)->core().knows(to) && world.network().is_port_open(to) &&
+           members.find(to)->address == world.node(to).address;
+  };
+  const auto are_linked = [&](NodeId a, NodeId b) {
+    if (!runs(a) || !runs(b)) return false;
+    return a == b || (world.network().is_clear(a, b) && (connects(a, b) || connects(b, a)));
+  };
+  return std::ranges::none_of(voters, [&](NodeId id) {
+    if (!are_linked(id, leader)) return false;
+    const core::Core& voter = world.replica(id, group)->core();
+    const bool has_entry = voter.membership().index == joint.index &&
+                           voter.log().stable() >= joint.index &&
+                           voter.durable_hard_state().term == leading.term();
+    return has_entry &&
+           core::has_quorum(members, [&](NodeId other) { return are_linked(id, other); });
+  });
+}
+
+}  // namespace raft::sim
