@@ -16,6 +16,9 @@ find_program(python python3 REQUIRED)
 raft_register(control.recipes
   COMMAND ${python} -B ${CMAKE_CURRENT_SOURCE_DIR}/recipes.py
     $<TARGET_FILE:libraft_raftctl> $<TARGET_FILE:operated_program>)
+raft_register(control.idle-groups
+  COMMAND ${python} -B ${CMAKE_CURRENT_SOURCE_DIR}/idle_groups.py
+    $<TARGET_FILE:libraft_raftctl> $<TARGET_FILE:operated_program>)
 set(obey ${python} -B ${CMAKE_CURRENT_SOURCE_DIR}/obedient_operator.py
   $<TARGET_FILE:libraft_raftctl> $<TARGET_FILE:operated_program>)
 raft_register(control.advice COMMAND ${obey})

@@ -3,8 +3,8 @@
 // It answers "count", "get", "index" and "differ", the last of which splits the replicas. After
 // "hang", its next apply waits until the file `release` exists. "poison..." ends each process
 // that applies it. "place GROUP ID..." starts one more counter on some nodes, "placed LINE" goes to
-// that counter, "rescue" recovers its group, and "delete" deletes it. The environment chooses
-// variants:
+// that counter, and "asleep" asks whether its group sleeps. "stop" stops that group, "erase" also
+// erases it, "delete" deletes it, and "rescue" recovers it. The environment chooses variants:
 //
 //   MENDED    the program refuses "poison..." from this index on
 //   SHARDED   group 0 is durable, and the counter is group 7; "add" and "list" go to group 0
@@ -107,11 +107,12 @@ struct PlacedCounter {
     return "ok";
   }
 
-  std::string drop(raft::Node& node) {
+  std::string drop(raft::Node& node, const std::string& how) {
     if (group == nullptr) return "no such group";
     const raft::GroupId id = std::exchange(group, nullptr)->id();
     node.async_stop_group(id, std::chrono::seconds(1), boost::asio::use_future).get();
-    node.delete_group(id).value();
+    if (how == "erase") node.erase_group(id).value();
+    if (how == "delete") node.delete_group(id).value();
     return "ok";
   }
 
@@ -146,7 +147,12 @@ int main(int argc, char** argv) try {
     if (line == "add") return server.execute("add n 1");
     if (line == "list") return server.read([&] { return store->list(); });
     if (line == "rescue") return placed.rescue(server.node());
-    if (line == "delete") return placed.drop(server.node());
+    if (line == "stop" || line == "erase" || line == "delete") {
+      return placed.drop(server.node(), line);
+    }
+    if (line == "asleep") {
+      return placed.group != nullptr && placed.group->status().is_asleep ? "yes" : "no";
+    }
     if (line.starts_with("place ")) return placed.place(server.node(), options, line);
     if (line.starts_with("placed ")) return placed.ask(sessions, line.substr(line.find(' ') + 1));
     return answer(*group, counter, sessions, line);

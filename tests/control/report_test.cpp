@@ -6,6 +6,7 @@
 #include <stdexcept>
 #include <string>
 
+#include <libraft/detail/diagnosis.hpp>
 #include "control/advice.hpp"
 #include "control/report.hpp"
 #include "util/printable.hpp"
@@ -58,6 +59,9 @@ TEST_CASE("each trouble comes with its next command", "[control][report]") {
   const std::vector<Case> cases{
       {[](Status& s) { s.peers[0].since_contact = 9s; }, "raftctl remove 'my dir' 2 --group=0",
        false},
+      {[](Status& s) { s.peers[0].is_silent = true; }, "raftctl remove 'my dir' 2 --group=0",
+       false},
+      {[](Status& s) { s.change_waits_for = "node 2 stays a learner"; }, other_status, false},
       {[](Status& s) { s.peers[0].snapshot_failed = true; }, other_status, false},
       {[](Status& s) { s.member_versions[1].health->is_slow = true; }, other_status, false},
       {[](Status& s) { s.member_versions[1].health->is_short = true; }, other_status, false},
@@ -135,6 +139,24 @@ TEST_CASE("own troubles and absent voters are problems of health", "[control][re
   view.transport.peers[0].connected = false;
   view.groups[0].waiting_for = "space";
   CHECK(health_problems(view) == Problems{"waiting for space", "voter 2 is away"});
+}
+
+// Catches a gate that misses a stopped replica of an idle group, or that waits for a report which
+// an old release never sends.
+TEST_CASE("a voter is away if it does not answer its leader", "[control][report]") {
+  NodeView view = healthy();
+  Status& status = view.groups[0];
+  status.member_versions[1].health.reset();
+  CHECK(health_problems(view).empty());
+  SECTION("for an election timeout") {
+    status.peers[0].is_silent = true;
+    CHECK(detail::silent_members(status).empty());
+    status.is_asleep = true;
+    CHECK(detail::silent_members(status) == std::vector<NodeId>{{2}});
+    status.is_asleep = false;
+  }
+  SECTION("since the election") { status.peers[0].match = {}; }
+  CHECK(health_problems(view) == std::vector<std::string>{"voter 2 is away"});
 }
 
 TEST_CASE("a peer without a cluster is no second cluster", "[control][report]") {

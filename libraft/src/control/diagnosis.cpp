@@ -8,7 +8,9 @@ namespace raft::detail {
 std::vector<NodeId> silent_members(const Status& status) {
   std::vector<NodeId> silent;
   for (const PeerStatus& peer : status.peers) {
-    if (peer.since_contact > std::chrono::seconds(3)) silent.push_back(peer.id);
+    // The time since the last contact stands still while a group sleeps.
+    const bool is_given_up = status.is_asleep && peer.is_silent;
+    if (is_given_up || peer.since_contact > std::chrono::seconds(3)) silent.push_back(peer.id);
   }
   if (status.role == RoleNow::leader) return silent;
   for (const MemberVersion& member : status.member_versions) {
