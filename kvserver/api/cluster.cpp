@@ -18,6 +18,7 @@ namespace asio = boost::asio;
 namespace json = boost::json;
 
 constexpr auto retry_interval = std::chrono::milliseconds(100);
+constexpr Attempt change_of_members{.changes_members = true};
 
 std::optional<std::string> address(const json::object& object, std::string_view name) {
   const json::value* const value = object.if_contains({name.data(), name.size()});
@@ -63,8 +64,8 @@ Response done() {
 }
 
 asio::awaitable<void> add(Service& service, Call& call, const raft::Member& member) {
-  const auto added =
-      co_await service.cache().finish(call.access, service.cache().backend().add_member(member));
+  const auto added = co_await service.cache().finish(
+      call.access, service.cache().backend().add_member(member), change_of_members);
   if (added) co_return;
   const std::string id = raft::to_string(member.id);
   const std::string& why = added.error().detail;
@@ -78,7 +79,7 @@ asio::awaitable<void> add(Service& service, Call& call, const raft::Member& memb
                                              (why.empty() ? "" : " (" + why + ")") +
                                              "; start it there first, with --join=wait"};
   }
-  throw Refusal(added.error(), Attempt{});
+  throw Refusal(added.error(), change_of_members);
 }
 
 bool has_taken_effect(const raft::MembershipChange& change, const raft::Membership& members) {
@@ -100,7 +101,7 @@ bool has_removed_this_node(const raft::MembershipChange& change, const raft::Sta
 // A removed leader of release 0.4.0 leaves without an answer, so the next one is asked.
 Backend::Task<> change_members(Service& service, Call& call, const raft::MembershipChange& change) {
   auto changed = co_await service.cache().finish(
-      call.access, service.cache().backend().change_membership(change));
+      call.access, service.cache().backend().change_membership(change), change_of_members);
   if (changed || changed.code() != raft::Errc::unknown_outcome) co_return changed;
   if (has_removed_this_node(change, service.cache().backend().status())) {
     co_return raft::Result<void>();
@@ -250,7 +251,7 @@ Answer replace_voters(Service& service, Call& call) {
     }
     // The leader says so while they are catching up.
     const bool may_succeed = changed.code() == raft::Errc::conflict && !call.access.is_late();
-    if (!may_succeed) throw Refusal(changed.error(), Attempt{});
+    if (!may_succeed) throw Refusal(changed.error(), change_of_members);
     pause.expires_after(retry_interval);
     co_await pause.async_wait(asio::deferred);
   }
@@ -281,7 +282,7 @@ Answer remove_member(Service& service, Call& call) {
                       "are down (" +
                       removed.error().detail + ")"};
   }
-  if (!removed) throw Refusal(removed.error(), Attempt{});
+  if (!removed) throw Refusal(removed.error(), change_of_members);
   co_return done();
 }
 

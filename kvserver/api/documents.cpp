@@ -301,6 +301,7 @@ Response status_document(const Facts& facts, const HttpCounters& http) {
   body["cluster_version"] = status.version.machine;
   body["max_version"] = machine_version;
   if (!status.version_waits_for.empty()) body["version_waits_for"] = status.version_waits_for;
+  if (!status.change_waits_for.empty()) body["change_waits_for"] = status.change_waits_for;
   body["uptime_seconds"] = milliseconds(facts.uptime) / 1000;
   return document(body);
 }

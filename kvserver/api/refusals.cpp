@@ -100,6 +100,10 @@ Problem cluster_problem(const Refusal& refusal, const Backend& backend) {
   if (problem.code == ProblemCode::version_too_old && !status.version_waits_for.empty()) {
     problem.detail += ": " + status.version_waits_for;
   }
+  if (refusal.attempt.changes_members && error.code == raft::Errc::unknown_outcome &&
+      status.membership.membership->is_joint() && !status.change_waits_for.empty()) {
+    problem.detail += "; " + status.change_waits_for;
+  }
   problem.detail += refusal.detail;
   const Position where = backend.position();
   if (where.leader && where.leader != where.self) {

@@ -31,7 +31,7 @@ Cache::Awaitable<raft::LoggedMembership> Cache::members(Access& access) {
   co_return backend_.status().membership;
 }
 
-Backend::Task<> Cache::finish(Access& access, Backend::Task<> change) {
+Backend::Task<> Cache::finish(Access& access, Backend::Task<> change, Attempt attempt) {
   using namespace boost::asio::experimental::awaitable_operators;
   boost::asio::steady_timer deadline(backend_.executor(), access.time_left());
   raft::Result<void> result = raft::Errc::unknown_outcome;
@@ -41,7 +41,8 @@ Backend::Task<> Cache::finish(Access& access, Backend::Task<> change) {
   // snapshot, it fails with a `conflict` error that identifies the node. Return that error instead
   // of a timeout.
   if (ended.index() == 0 || (!result && result.code() == raft::Errc::conflict)) co_return result;
-  throw Refusal({raft::Errc::unknown_outcome}, {.deadline_passed = true});
+  attempt.deadline_passed = true;
+  throw Refusal({raft::Errc::unknown_outcome}, attempt);
 }
 
 std::uint64_t Cache::own_limit() const {

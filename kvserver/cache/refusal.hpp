@@ -16,6 +16,7 @@ namespace kv {
 struct Attempt {
   bool is_write = true;          ///< False for a read, whose failure cannot have changed data.
   bool deadline_passed = false;  ///< The operation's own timeout has expired.
+  bool changes_members = false;
 };
 
 /// Thrown by the operations of Cache and by the reads of Backend.

@@ -162,6 +162,48 @@ void warn_of_cut_links(const std::vector<Probe>& probes, Health& health) {
   health.warnings.insert(health.warnings.end(), warnings.begin(), warnings.end());
 }
 
+// Warns of a change of members or a promotion that waits, and names the missing links.
+void warn_of_waiting_change(const Probe& best, const std::vector<Probe>& probes, Health& health) {
+  const std::string why = field(best.status, "change_waits_for");
+  if (why == "-") return;
+  std::set<std::string> links;  // Several URLs may lead to one node.
+  for (const Probe& each : probes) {
+    if (field(each.status, "change_waits_for") == "-") continue;
+    const std::string id = field(each.status, "id");
+    for (const json::value& member : each.cluster.at("members").as_array()) {
+      if (field(member, "health") != "silent") continue;
+      links.insert("; node " + id + " does not hear node " + field(member, "id") + " at " +
+                   field(member, "raft"));
+    }
+  }
+  health.warnings.push_back(why + boost::algorithm::join(links, "") +
+                            "; keep all members running, and check the network and the firewall");
+}
+
+// Returns a size in a node's status. 0: the node has not answered, or does not report it.
+std::uint64_t size_in(const json::value& status, const char* name) {
+  const std::string text = field(status, name);
+  return text == "-" ? 0 : std::stoull(text);
+}
+
+// Warns of each voter in `health.nodes` whose --max-data would refuse or evict keys once it leads.
+void warn_of_small_limits(const json::value& best, Health& health) {
+  const std::uint64_t data = size_in(best, "bytes");
+  std::uint64_t usual = 0;
+  for (const json::value& node : health.nodes) {
+    if (field(node, "role") == "leader") usual = size_in(node.at("status"), "max_data");
+  }
+  for (const json::value& node : health.nodes) {
+    const std::uint64_t limit = size_in(node.at("status"), "max_data");
+    if (!is_voter(node) || limit == 0 || (limit >= data && 2 * limit >= usual)) continue;
+    health.warnings.push_back(
+        "node " + field(node, "id") + " has a --max-data of " + size_text(limit) +
+        (limit < data ? ", below the data size of " + size_text(data)
+                      : ", less than half of the leader's " + size_text(usual)) +
+        "; raise it, because it applies to the whole cluster while that node leads");
+  }
+}
+
 // Returns the ids of the members to which the leader has failed to send a snapshot. Only the leader
 // reports this, so its report is used even if it fails its readiness check (say, on a full disk).
 std::set<std::string> failed_snapshots(const std::vector<Probe>& probes) {
@@ -227,10 +269,12 @@ Health judge(std::vector<Probe> probes) {
     const std::string leader = field(best.status, "leader");
     if (leader == "0") health.problems.emplace_back("there is no leader");
     warn_of_cut_links(probes, health);
+    warn_of_waiting_change(best, probes, health);
     const std::set<std::string> stuck = failed_snapshots(probes);
     for (const json::value& member : best.cluster.at("members").as_array()) {
       judge_member(member, stuck.contains(field(member, "id")), probes, health);
     }
+    warn_of_small_limits(best.status, health);
     const json::value* const comparison = best.status.as_object().if_contains("comparison");
     if (comparison != nullptr && field(*comparison, "verdict") == "split") {
       health.problems.push_back("the data of the nodes " + field(*comparison, "differing") +

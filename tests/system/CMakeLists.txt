@@ -123,6 +123,9 @@ if(NOT LIBRAFT_SANITIZE)
   raft_register(system.troubled-members
     COMMAND ${python} -B ${CMAKE_CURRENT_SOURCE_DIR}/troubled_members.py
       $<TARGET_FILE:kvserver> $<TARGET_FILE:kvctl> $<TARGET_FILE:slow_sync_shim>)
+  raft_register(system.missing-links
+    COMMAND ${python} -B ${CMAKE_CURRENT_SOURCE_DIR}/missing_links.py
+      $<TARGET_FILE:kvserver> $<TARGET_FILE:kvctl>)
   raft_register(system.slow-load COMMAND ${python} -B ${CMAKE_CURRENT_SOURCE_DIR}/slow_load.py
     $<TARGET_FILE:kvserver> $<TARGET_FILE:slow_sync_shim>)
   raft_register(system.lagging-follower
