@@ -78,7 +78,7 @@ set(release_tests
   "^tsan[.]system[.](crash|membership|session|retry|watch|stop|raft-port|token)$"
   "^tsan[.](test_cluster_test|shards_example|storage_memory_map_test[.]one_thread)"
   # They need older releases than the last.
-  "^(compat[.](build|rolling)|promises[.]upgrade)[.](c412ef1|b8cf9d4|9ee54bd)"
+  "^(compat[.](build|rolling|unreported)|promises[.]upgrade)[.](c412ef1|b8cf9d4|9ee54bd)"
   "^compat[.]converts[.](previous|crash)$"
   # They belong to another whole build, or need a registry or a large store.
   "^(package[.](parent|training)|clients[.]npm|promises[.]damage[.]large)$")

@@ -163,6 +163,10 @@ if(TARGET operated_program)
     $<TARGET_FILE:operated_program> ${CMAKE_CURRENT_BINARY_DIR}/78ad507/operated_program)
   set_property(TEST ${test_prefix}compat.raftctl.78ad507 ${test_prefix}compat.deleted_group.78ad507
     PROPERTY FIXTURES_REQUIRED 78ad507)
+  compat_test(unreported.b8cf9d4 own unreported.py
+    ${server} ${CMAKE_CURRENT_BINARY_DIR}/b8cf9d4/kvserver
+    $<TARGET_FILE:libraft_raftctl> $<TARGET_FILE:operated_program>)
+  set_property(TEST ${test_prefix}compat.unreported.b8cf9d4 PROPERTY FIXTURES_REQUIRED b8cf9d4)
 endif()
 compat_test(converts.previous stored.aa8bf2e
   converts.py previous ${server} ${CMAKE_CURRENT_BINARY_DIR}/c412ef1/kvserver)
