@@ -29,10 +29,21 @@ Refusal no_room(bool has_session) {
 // exceeds `protected_time`. An increment is counted regardless of its ttl, because it may update an
 // existing non-evictable key.
 std::uint64_t pinned_bytes_of(const Operation& operation) {
-  const bool stores = operation.kind == Kind::put || operation.kind == Kind::touch;
-  const bool pins =
-      operation.kind == Kind::increment || (stores && operation.ttl <= protected_time);
-  return pins ? State::cost_of(operation.key, operation.value.size(), true) : 0;
+  const std::uint64_t cost = State::cost_of(operation.key, operation.value.size(), true);
+  switch (operation.kind) {
+    case Kind::put:
+    case Kind::touch:
+      return operation.ttl <= protected_time ? cost : 0;
+    case Kind::increment:
+      return cost;
+    case Kind::erase:
+    case Kind::get:
+    case Kind::erase_prefix:
+    case Kind::set_limit:
+    case Kind::mark_read:
+      break;
+  }
+  return 0;
 }
 
 // Throttles prefix deletions. Before it is proposed, a deletion reserves this many bytes per key
@@ -77,9 +88,7 @@ std::uint64_t fingerprint_of(Command command, std::span<const Index> any_of) {
 
 // Whether the command deletes keys and stores none.
 bool frees_space(const Command& command) {
-  const auto erases = [](const Operation& operation) {
-    return operation.kind == Kind::erase || operation.kind == Kind::erase_prefix;
-  };
+  const auto erases = [](const Operation& operation) { return traits_of(operation.kind).erases; };
   const auto stores_nothing = [&](const Operation& operation) {
     return erases(operation) || operation.kind == Kind::get;
   };
