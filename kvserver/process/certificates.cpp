@@ -176,12 +176,12 @@ class Draft {
     const int draft = ::open(path_.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
     std::string failure = "cannot write " + path_.string();
     if (draft < 0) throw std::system_error(errno, std::generic_category(), failure);
-    bool has_worked =
-        ::write(draft, text.data(), text.size()) == std::ssize(text) && ::fsync(draft) == 0;
-    if (has_worked) {
+    bool has_worked = ::write(draft, text.data(), text.size()) == std::ssize(text);
+    if (has_worked && !give_access(draft)) {
       failure = "cannot keep the owner and mode of " + file_.string();
-      has_worked = give_access(draft);
+      has_worked = false;
     }
+    has_worked = has_worked && ::fsync(draft) == 0;
     const int error = errno;
     ::close(draft);
     if (has_worked) return;
@@ -250,6 +250,23 @@ void warn_of_earlier_end(const raft::TlsFiles& files) {
             << printable(first.name) << " expires\n";
 }
 
+// Makes the names in a folder durable, unless this user may not read it or its file system has no
+// sync for folders.
+void sync_names_in(const fs::path& folder) {
+  const int file = ::open(folder.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+  const int error = file < 0 || ::fsync(file) != 0 ? errno : 0;
+  if (file >= 0) ::close(file);
+  if (error == 0 || error == EACCES || error == EINVAL) return;
+  throw std::system_error(error, std::generic_category(), "cannot sync " + folder.string());
+}
+
+void create_durably(const fs::path& folder) {
+  if (fs::is_directory(folder)) return;
+  create_durably(folder.parent_path());
+  fs::create_directory(folder);
+  sync_names_in(folder.parent_path());
+}
+
 void make_files(const Order& order) {
   ::umask(S_IRWXG | S_IRWXO);
   const fs::path folder = order.folder;
@@ -260,7 +277,7 @@ void make_files(const Order& order) {
     throw std::runtime_error("--renew needs the cluster's ca.pem and ca.key in " + order.folder);
   }
   if (is_new) {
-    fs::create_directories(folder);
+    create_durably(fs::absolute(folder));
     const KeyPair made = Authority::create();
     Draft(ca_key, made.key).publish("the key of the new CA; keep it off the nodes");
     Draft(ca_certificate, made.certificate).publish("the CA, for --tls-ca and for clients");
@@ -283,6 +300,7 @@ void make_files(const Order& order) {
     Draft(folder / "tokens", "admin " + random_hex(32) + "\n")
         .publish("an admin token, for --token-file and --join-token-file");
   }
+  sync_names_in(folder.empty() ? "." : folder);
 }
 
 }  // namespace
