@@ -18,9 +18,12 @@
 namespace http_test {
 
 /// Fails with `failure` if one is set, keeps operations back while `holding`, else does as it is
-/// told. The log has got as far as entry 40.
+/// told. The log has got as far as entry 40. The newest cluster version is in force; a case that
+/// means an older one sets `state.version` before the next entry.
 class FakeBackend final : public kv::Backend {
  public:
+  static constexpr raft::ClusterVersion newest{raft::newest_library_version, kv::machine_version};
+
   explicit FakeBackend(boost::asio::io_context& context) : context_(context) { jump(40); }
   /// Over a store whose data stays as it is for reads.
   FakeBackend(boost::asio::io_context& context, std::unique_ptr<kv::Store> store)
@@ -37,7 +40,7 @@ class FakeBackend final : public kv::Backend {
   kv::Position where{{1}, {1}, {7}, {40}};
   raft::Duration time{0};  ///< The log's.
   std::map<raft::NodeId, std::string> addresses{{{1}, "127.0.0.1:6000"}, {{2}, "127.0.0.1:6001"}};
-  raft::Status state;
+  raft::Status state{.version = newest};
   bool has_older_members = false;
 
   // What was asked for.

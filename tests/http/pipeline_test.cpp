@@ -110,14 +110,17 @@ TEST_CASE("beside an earlier release pipelined writes run one at a time", "[http
 // Catches a write that is proposed after a later one, because it had something to wait for.
 TEST_CASE("a pipelined write is never overtaken by a later one", "[http][pipeline]") {
   Piped f;
-  f.backend.put("k", "0");  // 41
-  f.backend.holding = true;
   std::string fields;
   SECTION("while it reads which of its tags is the present one") {
     fields = "If-Match: \"7\", \"41\"\r\n";
   }
-  SECTION("while it asks for the cluster's version") { fields = "Idempotency-Key: a\r\n"; }
+  SECTION("while it asks for the cluster's version") {
+    f.backend.state.version = {1, 1};
+    fields = "Idempotency-Key: a\r\n";
+  }
   SECTION("while the node reads its log") { f.backend.is_starting = true; }
+  f.backend.put("k", "0");  // 41
+  f.backend.holding = true;
   f.connection.send(put_k("a", fields) + put_k("b") + put_k("c"));
   CHECK(f.held_after(1) == 1);
   CHECK(f.proposed().empty());
@@ -131,7 +134,6 @@ TEST_CASE("a pipelined write is never overtaken by a later one", "[http][pipelin
 
 TEST_CASE("a write is not refused for room that the write before it makes", "[http][pipeline]") {
   Piped f;
-  f.backend.state.version = {2, 2};
   f.backend.apply({{Kind::set_limit, {}, "1000"}});
   f.backend.put("pinned", std::string(2000, 'v'));
   f.backend.apply({});

@@ -296,7 +296,6 @@ TEST_CASE("a read that waits for space says so in the end", "[http][service]") {
 
 TEST_CASE("a write carries its deadline and its session", "[http][service]") {
   Fixture f;
-  f.backend.state.version = {2, 2};
   Request put{Method::put, "/v1/kv/k?timeout=700ms", {}, "v"};
   put.headers.idempotency_key = "me:3";
   CHECK(f.serve(put).status == 201);

@@ -16,7 +16,6 @@ using test::TemporaryFolder;
 constexpr Index last{200};
 
 void fill(Driver& driver) {
-  driver.version = 2;
   driver.apply({{Kind::set_limit, {}, "150000"}}, {1});
   for (Index index{2}; index <= last; index = index.next()) {
     const Bytes key = std::to_string(index.value);

@@ -20,11 +20,14 @@ std::unique_ptr<Store> make_store(bool durable, const TemporaryFolder& folder) {
 TEST_CASE("a put creates and then replaces, counting versions", "[kv][machine]") {
   const TemporaryFolder folder;
   Driver driver(make_store(GENERATE(false, true), folder));
+  driver.version = GENERATE(Twin::version, machine_version);
   CHECK(driver.apply(put_command("k", "1"), {5}) == Reply{Outcome::created, {5}});
   CHECK(driver.apply(put_command("k", "2"), {7}) == Reply{Outcome::replaced, {7}});
   driver.commit({7});
   CHECK(*driver.store().get("k") == Item{"2", {5}, {7}, 2});
-  CHECK(driver.store().state() == test::state_of({{"k", {"2", {5}, {7}, 2}}}, {7}));
+  State expected = test::state_of({{"k", {"2", {5}, {7}, 2}}}, {7});
+  expected.version = driver.version;
+  CHECK(driver.store().state() == expected);
 }
 
 TEST_CASE("a key that was deleted begins anew", "[kv][machine]") {
@@ -79,7 +82,7 @@ TEST_CASE("a malformed command of a known kind is answered and changes nothing",
 TEST_CASE("a command of an unknown format or kind stops the replica", "[kv][machine][version]") {
   const TemporaryFolder folder;
   Driver driver(make_store(GENERATE(false, true), folder));
-  driver.version = GENERATE(1u, 2u, 3u);
+  driver.version = GENERATE(range(1U, machine_version + 1));
   driver.apply(put_command("k", "1"), {1});
   driver.commit({1});
   const State before = driver.store().state();
@@ -469,6 +472,7 @@ TEST_CASE("both engines do what a std::map does", "[kv][machine][differential]")
   std::array<Driver, 2> drivers{
       Driver(Store::in_memory()),
       Driver(test::open_store(folder / "kv", {std::size_t{64} << 10, std::size_t{1} << 20}))};
+  for (Driver& driver : drivers) driver.version = Twin::version;
   const std::vector<Bytes> keys = random_keys(random);
   Twin twin;
   std::vector<Transfer> transfers;

@@ -44,6 +44,7 @@ TEST_CASE("a snapshot of either engine restores on either engine", "[kv][snapsho
   const TemporaryFolder to_folder;
   Driver from = make_driver(from_durable, from_folder);
   Driver to = make_driver(to_durable, to_folder);
+  from.version = to.version = test::Twin::version;
   Model model;
   for (std::uint64_t index = 1; index <= 3000; ++index) {
     const Bytes key = std::to_string(index * 7919 % 1000);

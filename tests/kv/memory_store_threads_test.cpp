@@ -36,6 +36,7 @@ bool reads_as_expected(Reading reading) {
 TEST_CASE("captures are read on other threads while entries are applied", "[kv][threads]") {
   test::Random random(1);
   Driver driver(Store::in_memory());
+  driver.version = test::Twin::version;
   Model model;
   Index index{0};
   const auto apply_some = [&](int count) {
@@ -70,6 +71,7 @@ TEST_CASE("captures are read on other threads while entries are applied", "[kv][
 // A restore while an old capture is still being sent: the capture keeps the old content.
 TEST_CASE("a capture is read on another thread during a restore", "[kv][threads]") {
   Driver driver(Store::in_memory());
+  driver.version = test::Twin::version;
   Model model;
   for (std::uint64_t index = 1; index <= 3000; ++index) {
     const Bytes key = std::to_string(index);

@@ -98,7 +98,9 @@ TEST_CASE("a crash loses what is above the durable index and nothing else",
     CHECK(reopened.durable().durable_index() == asked);
     const Model& expected = written.history.at(asked.value);
     CHECK(test::contents_of(reopened.store()) == expected);
-    CHECK(reopened.store().state() == test::state_of(expected, asked));
+    State state = test::state_of(expected, asked);
+    state.version = driver.version;
+    CHECK(reopened.store().state() == state);
     CHECK(meta_value(reopened.durable(), "applied") == std::to_string(asked.value));
   }
 }
@@ -249,6 +251,7 @@ TEST_CASE("meta records are set, kept and erased", "[kv][rocks]") {
 TEST_CASE("what is only staged is seen by the next entry and by nobody else", "[kv][rocks]") {
   const TemporaryFolder folder;
   Driver driver(test::open_store(folder / "kv"));
+  driver.version = test::Twin::version;
   driver.apply(put_command("a", "1"), {1});
   driver.commit({1});
   driver.apply(put_command("a", "2"), {2});
@@ -266,6 +269,7 @@ const Model restored_model{{"new", {"state", {50}, {60}, 2}}};
 // A store at entry 10 with one key, everything durable.
 void make_old_state(const std::string& folder) {
   Driver driver(test::open_store(folder));
+  driver.version = test::Twin::version;
   driver.apply(put_command("old", "state"), {10});
   driver.commit({10});
 }

@@ -46,9 +46,11 @@ inline Command erase_command(BytesView key, Condition condition = Always{}) {
 /// What the store must hold.
 using Model = std::map<Bytes, Item>;
 
-/// The rules of the store as plainly as they can be said: everything is looked through each time.
+/// The rules of version 1 as plainly as they can be said: everything is looked through each time.
 class Twin {
  public:
+  static constexpr std::uint32_t version = 1;
+
   Model items;
   State state;
 
@@ -337,7 +339,7 @@ class Driver {
       : store_(std::move(store)),
         durable_(dynamic_cast<raft::DurableStateMachine*>(&store_->machine())) {}
 
-  std::uint32_t version = 1;  ///< Of the machine, in force at the next entries.
+  std::uint32_t version = machine_version;  ///< In force at the next entries.
 
   Store& store() { return *store_; }
   raft::DurableStateMachine& durable() {
