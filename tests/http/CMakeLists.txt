@@ -7,6 +7,7 @@ raft_test(http_test QUICK
     documents_test.cpp
     fake_backend.cpp
     find_cluster_test.cpp
+    group_backend_test.cpp
     http_limits_test.cpp
     http_server_test.cpp
     https_test.cpp

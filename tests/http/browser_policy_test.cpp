@@ -93,6 +93,14 @@ TEST_CASE("pages of other origins are refused", "[http][web-pages]") {
     CAPTURE(row.what);
     CHECK(verdict(row.method, row.target, row.headers) == row.status);
   }
+  // No beginning of our own origin is ours, however short it is.
+  for (std::string part = ours; !part.empty();) {
+    part.pop_back();
+    CAPTURE(part);
+    CHECK(verdict(Method::put, "/v1/kv/a", from(nullptr, part.c_str())) == 403);
+    CHECK(verdict(Method::get, set, from(nullptr, nullptr, part.c_str())) == 403);
+  }
+  CHECK(verdict(Method::put, "/v1/kv/a", from(nullptr, "ab127.0.0.1:6000")) == 403);
 }
 
 TEST_CASE("what is refused never reaches the cluster", "[http][web-pages]") {

@@ -72,6 +72,30 @@ TEST_CASE("the newest entry of the store is not taken for another cluster's", "[
   CHECK(has_waited);
 }
 
+// Catches clients that spin after a restore, and clients that keep a value which it has lost.
+TEST_CASE("after a restore a long poll waits only if the client has the key's last change",
+          "[http][cache]") {
+  CacheFixture f;
+  f.backend.state.version = GENERATE(raft::ClusterVersion{}, FakeBackend::newest);
+  f.backend.put("k", "v");  // 41
+  constexpr Index founded{std::uint64_t{1} << 50};
+  f.backend.store().machine().on_restored(founded);
+  f.backend.where.applied = founded;
+  f.backend.put("other", "v");
+  const auto waits = [&](Index after) {
+    bool has_waited = false;
+    Lookup lookup{f.access, "k"};
+    const Poll poll{after, 1ms, [&](const std::function<void()>&) { return has_waited = true; }};
+    f.run(f.cache.poll(lookup, f.job, poll));
+    return has_waited;
+  };
+  CHECK_FALSE(waits({40}));
+  CHECK(waits({41}));
+  CHECK_FALSE(waits({42}));
+  CHECK_FALSE(waits(founded.prev()));
+  CHECK(waits(founded));
+}
+
 TEST_CASE("a full cache does not deny that a repeated write was applied", "[http][cache]") {
   CacheFixture f;
   f.backend.put("a", std::string(300, 'v'));
@@ -131,10 +155,10 @@ TEST_CASE("a repeated write names the entry that carried it out", "[http][cache]
 
 TEST_CASE("reads are proposed only near the limit and from version 2 on", "[http][cache][evict]") {
   const bool is_near = GENERATE(false, true);
-  const std::uint32_t version = GENERATE(1u, 2u);
+  const std::uint32_t version = GENERATE(1U, 2U, machine_version);
   CacheFixture f({10'000});
   f.backend.where.leader = {2};
-  f.backend.state.version = {version, version};
+  f.backend.state.version = {std::min(version, raft::newest_library_version), version};
   f.backend.apply({{Kind::set_limit, {}, "10000"}});
   f.backend.apply({{Kind::put, "k", "v", Always{}, 1h}});
   if (is_near) f.backend.put("lasting", std::string(5000, 'v'));
@@ -150,7 +174,7 @@ TEST_CASE("reads are proposed only near the limit and from version 2 on", "[http
     f.context.run_for(100ms);
     CHECK(f.backend.commands.empty());
     // The reads were kept for this moment.
-    f.backend.state.version = {2, 2};
+    if (version == 1) f.backend.state.version = {2, 2};
     f.backend.put("lasting", std::string(5000, 'v'));
   }
   REQUIRE(run_until(f.context, [&] { return !f.backend.commands.empty(); }));
@@ -158,6 +182,18 @@ TEST_CASE("reads are proposed only near the limit and from version 2 on", "[http
   append_mark({"k", {1h}}, marks);
   CHECK(f.backend.commands == std::vector{encode(Command{{Kind::mark_read, {}, marks}})});
   CHECK(f.backend.options.front().machine_version == 2);
+
+  // Each later entry has the reads since the one before.
+  for (const char* key : {"second", "third"}) {
+    f.backend.commands.clear();
+    f.backend.apply({{Kind::put, key, "v", Always{}, 1h}});
+    Lookup lookup{f.access, key};
+    f.run(f.cache.get(lookup, f.job));
+    REQUIRE(run_until(f.context, [&] { return !f.backend.commands.empty(); }));
+    marks.clear();
+    append_mark({key, {1h}}, marks);
+    CHECK(f.backend.commands == std::vector{encode(Command{{Kind::mark_read, {}, marks}})});
+  }
 }
 
 TEST_CASE("a new leader tells the store the time at once", "[http][cache][ttl]") {

@@ -17,9 +17,9 @@ struct Write {
 };
 
 struct Remembering : Fixture {
-  explicit Remembering(std::uint32_t version = 2) {
+  explicit Remembering(std::uint32_t version = machine_version) {
     backend.remembers_sessions = true;
-    backend.state.version = {version, version};
+    backend.state.version = {std::min(version, raft::newest_library_version), version};
   }
 
   Response send(const Write& write) { return send_to(*this, write); }
@@ -84,7 +84,6 @@ TEST_CASE("a retry is the same request however it travels", "[http][once]") {
         GENERATE(Write{Method::put, "/v1/kv/a", "1"}, Write{Method::post, "/v1/kv/a?op=incr"},
                  Write{Method::post, "/v1/batch", reading_batch});
     Fixture other({}, {.default_ttl = 1h});
-    other.backend.state.version = {2, 2};
     f.send(write);
     Remembering::send_to(other, write);
     const Bytes& here = f.backend.commands.at(0);
@@ -140,10 +139,25 @@ TEST_CASE("a remembered reply holds no value that was read", "[http][once]") {
   CHECK(f.backend.value("n") == (write.body.empty() ? "" : "1"));
 }
 
+// Catches a retry that gets the value of another key, or of another entry, from the history.
+TEST_CASE("a retry finds its own key among the changes of a batch", "[http][once]") {
+  Remembering f;
+  f.backend.put("erased", "old");
+  f.backend.apply({{Kind::erase, "erased"},
+                   {Kind::put, "a", "of a"},
+                   {Kind::put, "b", "of b"},
+                   {Kind::put, "bb", "of bb"}});
+  const std::string key = GENERATE("a", "b", "bb");
+  const std::string target = "/v1/kv/" + key + "?op=touch&ttl=600";
+  CHECK(f.send({Method::post, target}).body == "of " + key);
+  f.backend.put(key, "newer");
+  CHECK(f.send({Method::post, target}).body == "of " + key);
+}
+
 // Sessions and entries outlive versions of the program: a change of these bytes is a new format.
 TEST_CASE("fingerprints and remembered replies keep their bytes", "[http][once]") {
   using namespace std::string_literals;
-  Remembering f;
+  Remembering f(2);
   f.backend.put("k", "v");
   f.send({Method::post, "/v1/kv/k?op=touch&ttl=0"});
   const Bytes request = "\x80\xb7\x86\xfb\x25\xf3\xf3\x25\x0a"s;
