@@ -177,15 +177,19 @@ TEST_CASE_METHOD(Setting, "a program's own choice goes before the file", "[contr
 }
 
 TEST_CASE_METHOD(Setting, "a node that joins leaves the file alone", "[control][restore]") {
-  fs::copy_file(backup, restore);
   Counter first_counter;
   Server first(alone_in(scratch / "first"), first_counter);
   first.execute("count");
-  fs::copy_file(backup, in_parent);
+  const std::string file = GENERATE(false, true) ? restore : in_parent;
+  fs::copy_file(backup, file);
+  Warnings warnings;
   options.id = 2;
+  options.node.log = warnings.sink();
   options.group.founding = join_through({first.address()});
   CHECK(count_once() == "2");
-  CHECK(fs::exists(restore));
+  // A node that had taken the file would say so at once, and might stop before it removes it.
+  CHECK_THAT(warnings.text(), !Catch::Contains("is not restored"));
+  CHECK(fs::exists(file));
 }
 
 TEST_CASE_METHOD(Setting, "a damaged backup never gives an empty cluster", "[control][restore]") {
