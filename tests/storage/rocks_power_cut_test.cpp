@@ -80,6 +80,9 @@ class World {
   std::string wal_path() const { return folder_ / ("crash/" + wal_); }
   std::string path() const { return folder_ / "crash"; }
 
+  /// A power cut may also take the record of the synced ends.
+  void lose_synced_ends() const { fs::remove(folder_ / "cut/synced"); }
+
   /// Opens what a crash leaves when the log looks like this.
   Result<std::unique_ptr<RocksEngine>> open_with(const Bytes& wal) {
     fs::remove_all(path());
@@ -206,9 +209,13 @@ TEST_CASE("any mixture of kept, lost and torn pages of the last batch opens",
 // middle has rotted (DU-06).
 TEST_CASE("lost sectors in front of another batch are refused by name",
           "[storage][rocks][rot][DU-06]") {
-  World world(300);
+  World world(GENERATE(300U, 70'000U));
+  if (GENERATE(false, true)) world.lose_synced_ends();
   Bytes wal = world.whole();
-  std::fill(wal.begin() + 512, wal.begin() + 4096, '\0');
+  // In the first batch, or in the one just before the last.
+  const std::size_t begin = GENERATE(512U, 5120U);
+  const std::size_t end = std::min(begin + 7 * 512, world.synced());
+  wal.replace(begin, end - begin, end - begin, '\0');
   check_refused(world, wal);
 }
 
