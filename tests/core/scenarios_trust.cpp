@@ -83,6 +83,21 @@ TEST_CASE("a stranger may lead a node that hears of no leader", "[trust]") {
   CHECK_FALSE(cluster.noted(n2, NoteKind::second_leader));
 }
 
+TEST_CASE("a vote for a stranger counts only in its own term", "[trust]") {
+  Setup setup;
+  setup.strangers = {n7};
+  Cluster cluster(setup);
+  lead(cluster, n1);
+  const Term next = cluster.core(n1).term().next();
+  cluster.pass(cluster.core(n2).options().timing.election_timeout);
+  cluster.inject({n7, n2, next, VoteRequest{{next, index(many)}, false, cluster.instance(n2)}});
+  REQUIRE(cluster.core(n2).hard_state().vote == n7);
+  cluster.inject({n3, n2, next, Heartbeat{}});
+  cluster.inject({n7, n2, next.next(), Heartbeat{}});
+  CHECK(cluster.core(n2).leader() == n3);
+  CHECK(cluster.core(n2).term() == next);
+}
+
 // Would catch a leader that aborts, commits what is on no disk, or serves reads that nobody
 // confirmed.
 TEST_CASE("a leader believes no answer to what it never had", "[trust]") {
