@@ -118,9 +118,12 @@ def file_rows() -> Iterator[Row]:
 
 def database_rows() -> Iterator[Row]:
     linked = shell("mkdir disk; ln -s disk kv")
+    # A record of 1536 bytes, of which only the header and the last byte have reached the disk.
+    torn = shell(r"""wal=$(ls log/*.log); printf 'abcd\000\006\001' >> $wal
+                     truncate -s +1535 $wal; printf x >> $wal""")
     yield Row("log.new", steps("write-log"))
-    yield Row("log.torn", steps("write-log"),
-              [steps("write-log"), shell("for wal in log/*.log; do printf abc >> $wal; done")])
+    yield Row("log.torn", steps("write-log"), [steps("write-log"), torn],
+              barriers=["write log/*.log"])
     yield Row("log.new-manifest", steps("change-manifest"), [shell("mkdir log; touch log/synced")])
     yield Row("map.new", steps("open-map"))
     yield Row("map.torn", steps("open-map"),
