@@ -8,9 +8,11 @@
 #include <deque>
 #include <future>
 #include <map>
+#include <optional>
 
 #include "counted_heap.hpp"
 #include "random.hpp"
+#include "storage/btree/builder.hpp"
 #include "support/wait_until.hpp"
 
 namespace raft::memory_map_cases {
@@ -96,6 +98,14 @@ class Pair {
     const auto [key, value] = next_write();
     write_map(key, value);
     write_model(key, value);
+  }
+
+  /// Writes so many random keys to the model alone.
+  void grow_model(std::size_t count) {
+    for (; count > 0; --count) {
+      const Bytes key = new_key();
+      model[key] = value();
+    }
   }
 
   /// Enough writes to grow, to shrink to nothing and to grow again.
@@ -299,6 +309,173 @@ TEST_CASE("a walk sees its own moment while its visitor writes", "[storage][map]
   });
   CHECK(expected.size() == 500);
   CHECK(holds(*map, expected));
+}
+
+// --- building in bulk ---
+
+/// Reads a whole tree, and checks the rules that page.hpp gives for its pages.
+class Inspection {
+ public:
+  explicit Inspection(const btree::Tree& tree) : root_(*tree.root()) { visit(root_, {}); }
+
+  /// Whether each leaf has as many records as a new page can hold, or else is the last.
+  bool are_leaves_full() const {
+    std::span<const btree::Cell> rest = cells_;
+    for (const std::size_t size : leaf_sizes_) {
+      if (!btree::Page::can_hold(rest.first(size))) return false;
+      if (size < rest.size() && btree::Page::can_hold(rest.first(size + 1))) return false;
+      rest = rest.subspan(size);
+    }
+    return true;
+  }
+
+  Model content;
+  std::string broken_rule;  ///< Empty if there is none.
+
+ private:
+  void require(bool holds, const char* rule) {
+    if (!holds) broken_rule = rule;
+  }
+
+  void visit(const btree::Page& page, const Bytes& lower_bound) {
+    require(!page.is_shared(), "a page has one owner");
+    require(content.empty() || content.rbegin()->first < lower_bound, "earlier keys are less");
+    const std::size_t fewest = !page.is_leaf() ? btree::Page::cells_min : &page == &root_ ? 0 : 1;
+    require(page.size() >= fewest, "a page has enough cells");
+    for (std::size_t at = 0; at < page.size(); ++at) {
+      const Bytes key = Bytes(page.prefix()).append(page.suffix(at));
+      require(at == 0 || page.suffix(at - 1) < page.suffix(at), "the keys of a page ascend");
+      const auto position = page.search(key);
+      require(position.is_equal && position.at == at, "a page finds its keys");
+      if (page.is_leaf()) {
+        require(key >= lower_bound, "a leaf's keys are within its bound");
+        add(key, page.content(at));
+      } else {
+        require(at > 0 || key.empty() || key == lower_bound, "the first key is the parent's");
+        require(page.child(at)->height() + 1 == page.height(), "all leaves have one depth");
+        visit(*page.child(at), at == 0 ? lower_bound : key);
+      }
+    }
+    if (page.is_leaf()) leaf_sizes_.push_back(page.size());
+  }
+
+  void add(const Bytes& key, const btree::Cell& cell) {
+    const bool is_long = cell.value.size() > btree::inline_value_bytes_max;
+    require((cell.blob != nullptr) == is_long, "exactly the long values are in blobs");
+    require(cell.blob == nullptr || !cell.blob->is_shared(), "a blob has one owner");
+    require(content.empty() || content.rbegin()->first < key, "all keys ascend");
+    cells_.push_back(cell);
+    cells_.back().key = content.emplace_hint(content.end(), key, cell.value)->first;
+  }
+
+  const btree::Page& root_;
+  std::vector<btree::Cell> cells_;  // Of all leaves.
+  std::vector<std::size_t> leaf_sizes_;
+};
+
+void check_tree(btree::Tree& tree, const Model& model) {
+  const Inspection inspection(tree);
+  REQUIRE(inspection.broken_rule == "");
+  REQUIRE((inspection.content == model));
+  REQUIRE(std::ranges::all_of(
+      model, [&](const auto& record) { return tree.find(record.first) == record.second; }));
+}
+
+void write_both(btree::Tree& tree, Pair& pair) {
+  const auto [key, value] = pair.next_write();
+  const bool is_there = tree.find(key).has_value();
+  if (value) tree.put(*value);
+  if (!value && is_there) tree.erase();
+  pair.write_model(key, value);
+}
+
+// Would catch a wrong separator, or a page that only a later split or merge stumbles over.
+TEST_CASE("a built tree is valid and agrees with std::map, also after writes", "[storage][map]") {
+  const Shape shape = GENERATE(every_shape());
+  const auto seed = GENERATE(range(1U, 7U));
+  CAPTURE(shape, seed);
+  Pair pair(shape, seed);
+  pair.grow_model(1 + pair.random.below(seed * pair.writes() / 12));
+  btree::Builder builder;
+  for (const auto& [key, value] : pair.model) builder.add(key, value);
+  btree::Tree& tree = builder.finish();
+  check_tree(tree, pair.model);
+  CHECK(Inspection(tree).are_leaves_full());
+  for (int round = 0; round < 4; ++round) {
+    for (std::size_t step = 0; step < pair.writes() / 6; ++step) write_both(tree, pair);
+    check_tree(tree, pair.model);
+  }
+}
+
+// With such keys a page has three cells, so the last page of each level ends in every possible way.
+TEST_CASE("a tree can be built from any number of records", "[storage][map]") {
+  Model model;
+  while (model.size() < 100) {
+    CAPTURE(model.size());
+    btree::Builder builder;
+    for (const auto& [key, value] : model) builder.add(key, value);
+    check_tree(builder.finish(), model);
+    model[model.empty() ? "" : Bytes(1000, 'p') + numbered(model.size())] = "value";
+  }
+}
+
+// Only restore() rejects such records. A program that calls add() itself gets the effect of put().
+TEST_CASE("a replacement takes records that are out of order or repeated", "[storage][map]") {
+  const Shape shape = GENERATE(Shape::few_letters, Shape::shared_prefixes);
+  const auto seed = GENERATE(range(1U, 21U));
+  CAPTURE(shape, seed);
+  Pair pair(shape, seed);
+  pair.grow_model(200);
+  Records records(pair.model.begin(), pair.model.end());
+  for (std::size_t strays = 1 + seed % 3; strays > 0; --strays) {
+    const std::size_t at = 1 + pair.random.below(records.size());
+    const Bytes key = seed % 2 == 0 ? records[at - 1].first : pair.new_key();
+    records.emplace(records.begin() + static_cast<std::ptrdiff_t>(at), key, std::to_string(at));
+  }
+  btree::Builder builder;
+  const auto replacement = pair.map->replace();
+  for (const auto& [key, value] : records) {
+    builder.add(key, value);
+    replacement->add(key, value).value();
+    pair.model[key] = value;
+  }
+  check_tree(builder.finish(), pair.model);
+  REQUIRE(replacement->finish({}, {}));
+  CHECK(holds(*pair.map, pair.model));
+}
+
+TEST_CASE("a build that runs out of memory continues where it was", "[storage][map]") {
+  Pair pair(GENERATE(Shape::ascending, Shape::shared_prefixes), 7);
+  pair.grow_model(300);
+  btree::Builder builder;
+  std::size_t failures = 0;
+  const auto insist = [&](const std::function<void()>& work) {
+    for (std::size_t allocations = 0; !succeeds_with(allocations, work); ++allocations) ++failures;
+  };
+  for (const auto& record : pair.model) insist([&] { builder.add(record.first, record.second); });
+  btree::Tree* tree = nullptr;
+  insist([&] { tree = &builder.finish(); });
+  check_tree(*tree, pair.model);
+  CHECK(Inspection(*tree).are_leaves_full());
+  CHECK(failures > 0);
+}
+
+// Would catch a builder that keeps many long keys waiting, or leaves its pages emptier.
+TEST_CASE("a replacement needs no more memory than ascending writes", "[storage][map]") {
+  Pair pair(GENERATE(every_shape()), 8);
+  pair.grow_model(pair.writes() / 2);
+  const std::ptrdiff_t written = peak_heap_bytes_of([&] {
+    const auto map = make_memory_map();
+    for (const auto& [key, value] : pair.model) put(*map, key, value);
+  });
+  const std::ptrdiff_t built = peak_heap_bytes_of([&] {
+    const auto replacement = pair.map->replace();
+    for (const auto& [key, value] : pair.model) replacement->add(key, value).value();
+    replacement->finish({}, {}).value();
+  });
+  std::size_t longest = 0;
+  for (const auto& record : pair.model) longest = std::max(longest, record.first.size());
+  CHECK(built <= written + static_cast<std::ptrdiff_t>(8 * longest + 20'000));  // The next leaf.
 }
 
 // --- threads ---

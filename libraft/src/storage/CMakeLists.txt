@@ -2,6 +2,7 @@
 raft_layer(storage TOGETHER
   SOURCES
     boot_mark.cpp
+    btree/builder.cpp
     btree/page.cpp
     btree/reading.cpp
     btree/rebuild.cpp

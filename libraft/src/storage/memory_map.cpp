@@ -4,6 +4,7 @@
 #include <optional>
 
 #include <libraft/ordered_map.hpp>
+#include "storage/btree/builder.hpp"
 #include "storage/btree/reading.hpp"
 #include "storage/btree/tree.hpp"
 #include "util/mutex.hpp"
@@ -126,21 +127,22 @@ class MemoryMap final : public OrderedMap {
     explicit NewTree(MemoryMap& map) : map_(map) {}
 
     Result<void> add(BytesView key, BytesView value) override {
-      tree_.find(key);
-      tree_.put(value);
+      builder_.add(key, value);
       return {};
     }
 
     Result<void> finish(Index, std::span<const MetaRecord>) override {
+      btree::Tree& tree = builder_.finish();
       const util::MutexLock lock(map_.mutex_);
-      tree_.swap(map_.tree_);
+      tree.swap(map_.tree_);
       map_.is_discarded_ = false;
       return {};
     }
 
    private:
     MemoryMap& map_;
-    btree::Tree tree_;  // After finish(), holds the map's old content until this object is freed.
+    // After finish(), holds the map's old content until this object is freed.
+    btree::Builder builder_;
   };
 
   // Frees the content on this thread. Without the wait, a reader on an event loop could hold the

@@ -133,6 +133,18 @@ bool Page::can_hold(std::span<const Cell> cells) {
   return cells.size() < 2 * cells_min || bytes_for(cells) <= page_bytes;
 }
 
+bool Page::can_hold(const Load& load) {
+  const std::size_t cell_bytes = load.whole_bytes - load.cells * load.prefix_bytes;
+  return load.cells < 2 * cells_min || slots_offset(load.prefix_bytes) + cell_bytes <= page_bytes;
+}
+
+Page::Load Page::Load::with(const Cell& cell, BytesView first_key) const {
+  const BytesView prefix = cells == 0 ? cell.key : first_key.substr(0, prefix_bytes);
+  return {.cells = cells + 1,
+          .prefix_bytes = common_length(prefix, cell.key),
+          .whole_bytes = whole_bytes + bytes_for(cell, 0)};
+}
+
 PagePtr Page::make(std::size_t height, std::span<const Cell> cells) {
   const BytesView prefix = common_prefix(cells);
   const std::size_t needed = bytes_for(cells);

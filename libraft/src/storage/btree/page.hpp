@@ -63,6 +63,13 @@ struct Cell {
 /// Returns the length of the common prefix of two keys.
 std::size_t common_length(BytesView one, BytesView other);
 
+/// Returns the key under which a parent lists a leaf. It is the shortest prefix of the leaf's first
+/// key that sorts after the previous key: "carrot" after "cabbage" gives "car". This keeps most
+/// long keys out of the inner pages.
+inline BytesView leaf_separator(BytesView first_key, BytesView previous_key) {
+  return first_key.substr(0, common_length(first_key, previous_key) + 1);
+}
+
 /// Replaces `removed` cells of a page, starting at index `at`, with `added`. The keys must stay
 /// sorted, and the added cells must not point into that page.
 struct Edit {
@@ -86,8 +93,19 @@ class Page : public Counted {
   };
   enum class Fit { fits, overflows, underflows };
 
+  /// The sizes of sorted cells, for a caller that collects them one at a time.
+  struct Load {
+    /// Returns the load with one more cell. `first_key` is the key of the first cell.
+    Load with(const Cell& cell, BytesView first_key) const;
+
+    std::size_t cells = 0;
+    std::size_t prefix_bytes = 0;  ///< The length of the keys' common prefix.
+    std::size_t whole_bytes = 0;   ///< What the cells would take with their whole keys.
+  };
+
   /// Whether one page can hold these sorted cells. Always true if they are too few to be split.
   static bool can_hold(std::span<const Cell> cells);
+  static bool can_hold(const Load& load);
   /// Creates a page that holds `cells`, which must satisfy can_hold(). `height` is 0 for a leaf.
   static PagePtr make(std::size_t height, std::span<const Cell> cells);
   PagePtr copy() const;

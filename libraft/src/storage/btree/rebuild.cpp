@@ -60,14 +60,11 @@ void Rebuild::make_pages(std::size_t begin, std::size_t end) {
   make_pages(cut, end);
 }
 
-/// Returns the separator key that the parent stores for a page beginning with cell `at`. For a
-/// leaf, the cell's key is cut to the shortest prefix that sorts after the previous key: "carrot"
-/// after "cabbage" gives "car". This keeps most long keys out of the inner pages.
+/// Returns the separator key that the parent stores for a page beginning with cell `at`.
 BytesView Rebuild::separator_before(std::size_t at) const {
   if (at == 0) return {};
   const BytesView key = cells_[at].key;
-  if (height_ > 0) return key;
-  return key.substr(0, common_length(key, cells_[at - 1].key) + 1);
+  return height_ > 0 ? key : leaf_separator(key, cells_[at - 1].key);
 }
 
 }  // namespace raft::btree

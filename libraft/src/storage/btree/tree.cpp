@@ -5,6 +5,11 @@
 
 namespace raft::btree {
 
+void assert_storable(const Cell& cell) {
+  RAFT_ASSERT(cell.key.size() <= UINT16_MAX, "a key of the map has more than 65,535 bytes");
+  RAFT_ASSERT(cell.value.size() <= UINT32_MAX, "a value of the map has 4 GiB or more");
+}
+
 std::optional<BytesView> Tree::find(BytesView key) {
   Page* page = root_.get();
   while (!page->is_leaf()) {
@@ -22,8 +27,7 @@ std::optional<BytesView> Tree::find(BytesView key) {
 }
 
 void Tree::put(BytesView value) {
-  RAFT_ASSERT(key_.size() <= UINT16_MAX, "a key of the map has more than 65,535 bytes");
-  RAFT_ASSERT(value.size() <= UINT32_MAX, "a value of the map has 4 GiB or more");
+  assert_storable({key_, value});
   if (is_found_ && owns_path() && path_[0].page->try_overwrite(path_[0].at, value)) return;
 
   // Key and value are copied first, because they may point into the leaf that is about to change.
@@ -40,6 +44,18 @@ void Tree::erase() {
   RAFT_ASSERT(is_found_, "the key to erase is not in the map");
   own_path();
   apply(0, {.at = path_[0].at, .removed = 1});
+}
+
+void Tree::append(BytesView separator, const PagePtr& leaf) {
+  const Cell link{.key = separator, .child = leaf.get()};
+  if (root_->is_leaf()) {
+    const std::array links{Cell{.child = root_.get()}, link};
+    root_ = root_->size() == 0 ? leaf : Page::make(1, links);
+    return;
+  }
+  find(separator);
+  own_path();
+  apply(1, {.at = path_[1].page->size(), .added = {&link, 1}});
 }
 
 // Whether all pages on `path_` are unshared, and so may be changed in place. Like own_path(), this

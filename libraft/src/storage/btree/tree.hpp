@@ -9,8 +9,11 @@
 
 namespace raft::btree {
 
-/// A copy-on-write B+ tree. Only one thread at a time may use it. If put() or erase() throws
-/// std::bad_alloc, the content is unchanged.
+/// Aborts if a page cannot store a key or value of this size.
+void assert_storable(const Cell& cell);
+
+/// A copy-on-write B+ tree. Only one thread at a time may use it. If a write throws std::bad_alloc,
+/// the content is unchanged.
 class Tree {
  public:
   /// A copy of this pointer is an immutable snapshot, which any thread may keep and read.
@@ -22,6 +25,10 @@ class Tree {
   std::optional<BytesView> find(BytesView key);
   void put(BytesView value);
   void erase();
+
+  /// Adds a leaf after the last one. `separator` must be greater than the keys of all pages in the
+  /// tree, and not greater than the leaf's first key.
+  void append(BytesView separator, const PagePtr& leaf);
 
  private:
   struct Step {
