@@ -20,6 +20,8 @@ TEST_CASE("each wrong option is refused with its reason", "[replica][options]") 
       [](GroupOptions& to) { to.timing.snapshot_patience = hours(25); },
       [](GroupOptions& to) { to.limits.inflight_appends_max = 0; },
       [](GroupOptions& to) { to.limits.command_bytes_max = frame_bytes_max; },
+      [](GroupOptions& to) { to.retention.snapshot_log_percent = 9; },
+      [](GroupOptions& to) { to.retention.snapshot_log_percent = 101; },
       [](GroupOptions& to) { std::tie(to.lease_reads, to.check_quorum) = std::pair(true, false); },
       [](GroupOptions& to) { to.machine_version = 0; },
       [](GroupOptions& to) {

@@ -250,6 +250,44 @@ TEST_CASE("a snapshot is due at the limit that has grown", "[replica][snapshot]"
   CHECK(taken_after(51) == 2);
 }
 
+// --- with a part of the snapshot's size ---
+
+TEST_CASE("the percentage scales both limits, but not below their settings",
+          "[replica][snapshot]") {
+  const Retention quarter{.snapshot_log_percent = 25};
+  CHECK(log_bytes_max({}, 1'000'000'000) == 1'000'000'000);
+  CHECK(log_bytes_max(quarter, 1'000'000'000) == 250'000'000);
+  CHECK(log_entries_max(quarter, 1'000'000'000) == 1'953'125);
+  CHECK(log_bytes_max(quarter, 200'000'000) == quarter.snapshot_log_bytes);
+  CHECK(log_entries_max(quarter, 200'000'000) == quarter.snapshot_log_entries);
+}
+
+TEST_CASE("a snapshot is due at the percentage of the last one", "[replica][snapshot]") {
+  const std::uint32_t percent = GENERATE(10U, 25U, 100U);
+  const bool counts_entries = GENERATE(false, true);
+  CAPTURE(percent, counts_entries);
+  // Either way, the limit is one write for each percent.
+  constexpr std::size_t percent_bytes = Ballast::bytes / 100;
+  GroupOptions options;
+  options.retention.snapshot_log_percent = percent;
+  if (counts_entries) {
+    options.retention.snapshot_log_entries = 5;
+    options.retention.snapshot_bytes_per_entry = percent_bytes;
+  } else {
+    options.retention.snapshot_log_bytes = 5 * percent_bytes;
+  }
+  Absent nodes(options);
+  const auto taken_after = [&](std::uint32_t writes) {
+    for (; writes > 0; --writes) nodes.write(counts_entries ? 1 : percent_bytes);
+    nodes.group.run_for(200ms);
+    return nodes.taken();
+  };
+  CHECK(taken_after(percent * 9 / 10) == 1);
+  CHECK(taken_after(percent * 7 / 10) == 2);
+}
+
+// --- after a failure ---
+
 // Would catch a pause that keeps the length to which earlier failures have doubled it.
 TEST_CASE("the pause after a failed snapshot is short again after a success",
           "[replica][snapshot]") {

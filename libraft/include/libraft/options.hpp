@@ -85,6 +85,11 @@ struct Retention {
   /// large state is written less often and a restart replays more. 0: that limit is fixed. Absent:
   /// 128 if that limit has its default, and 0 otherwise.
   std::optional<std::size_t> snapshot_bytes_per_entry{};
+  /// How much of the last snapshot's size counts where it raises `snapshot_log_bytes` and
+  /// `snapshot_log_entries`, from 10 to 100. With less, a restart replays less log, but a large
+  /// state is written more often, and a follower that was away needs a snapshot sooner. It has no
+  /// effect on a durable machine.
+  std::uint32_t snapshot_log_percent = 100;
 };
 
 /// How damage of the state machine is found and repaired. The same on all nodes; works from version

@@ -51,6 +51,13 @@ Result<void> check_limits(const Limits& limits) {
   return {};
 }
 
+Result<void> check_retention(const Retention& retention) {
+  const std::uint32_t percent = retention.snapshot_log_percent;
+  if (percent >= 10 && percent <= 100) return {};
+  return invalid("retention.snapshot_log_percent is " + std::to_string(percent) +
+                 ", but must be from 10 to 100");
+}
+
 Result<void> check_member(const std::string& name, const std::string& address,
                           const Bytes& attributes) {
   if (address.size() > address_bytes_max) {
@@ -81,6 +88,7 @@ Result<void> check(const GroupOptions& options) {
   }
   if (const auto checked = check_timing(options.timing); !checked) return checked;
   if (const auto checked = check_limits(options.limits); !checked) return checked;
+  if (const auto checked = check_retention(options.retention); !checked) return checked;
   if (const auto checked = check_member("", {}, options.attributes); !checked) return checked;
   if (options.founding.initial_members.size() > members_max) {
     return invalid("founding.initial_members has more than " + std::to_string(members_max));

@@ -13,7 +13,17 @@ namespace {
 /// need not wait for the whole file.
 constexpr int slices_at_once = 16;
 
+/// The part of a snapshot's size by which the limits of the log grow.
+std::uint64_t counted_bytes(const Retention& retention, std::uint64_t snapshot_bytes) {
+  return snapshot_bytes * retention.snapshot_log_percent / 100;
+}
+
 }  // namespace
+
+std::uint64_t log_bytes_max(const Retention& retention, std::uint64_t snapshot_bytes) {
+  return std::max<std::uint64_t>(retention.snapshot_log_bytes,
+                                 counted_bytes(retention, snapshot_bytes));
+}
 
 std::uint64_t log_entries_max(const Retention& retention, std::uint64_t snapshot_bytes) {
   // The ratio of the two default limits, so that both grow alike.
@@ -22,7 +32,8 @@ std::uint64_t log_entries_max(const Retention& retention, std::uint64_t snapshot
   const std::size_t bytes_per_entry =
       retention.snapshot_bytes_per_entry.value_or(is_default ? usual_bytes_per_entry : 0);
   if (bytes_per_entry == 0) return retention.snapshot_log_entries;
-  return std::max(retention.snapshot_log_entries, snapshot_bytes / bytes_per_entry);
+  return std::max(retention.snapshot_log_entries,
+                  counted_bytes(retention, snapshot_bytes) / bytes_per_entry);
 }
 
 /// A snapshot of this node's machine while its file is written.
@@ -259,8 +270,7 @@ bool Snapshots::is_due(const LogSizes& sizes) const {
     return static_cast<double>(amount) > share * static_cast<double>(limit);
   };
   return exceeds(sizes.bytes_since(last),
-                 std::max<std::uint64_t>(context_.options.retention.snapshot_log_bytes,
-                                         newest_bytes())) ||
+                 log_bytes_max(context_.options.retention, newest_bytes())) ||
          exceeds(distance(last, core_.applied_index()),
                  log_entries_max(context_.options.retention, newest_bytes()));
 }

@@ -19,8 +19,9 @@ namespace raft::replica {
 /// may check sooner.
 inline constexpr Duration verify_pause = std::chrono::minutes(1);
 
-/// Returns how many entries may follow a snapshot of size `snapshot_bytes` before the next snapshot
-/// is due.
+/// These return how many bytes of log, and how many entries, may follow a snapshot of size
+/// `snapshot_bytes` before the next snapshot is due.
+std::uint64_t log_bytes_max(const Retention& retention, std::uint64_t snapshot_bytes);
 std::uint64_t log_entries_max(const Retention& retention, std::uint64_t snapshot_bytes);
 
 class Snapshots {
