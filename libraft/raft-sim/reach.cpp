@@ -124,6 +124,7 @@ std::vector<Family> listed() {
         "state becomes wrong",
         "stopping",
         "the limit on entries grows",
+        "the limit on entries grows by a percentage",
         "transferring",
         "verdict equal",
         "verdict incomplete",

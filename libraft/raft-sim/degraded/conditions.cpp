@@ -22,6 +22,7 @@ Profile draw_plain_profile(std::uint64_t seed, core::Random& random) {
   profile.group.retention.snapshot_log_entries = random.between(200, 1000);
   profile.group.retention.snapshot_log_bytes = Retention{}.snapshot_log_bytes;
   profile.group.retention.snapshot_bytes_per_entry.reset();
+  profile.group.retention.snapshot_log_percent = Retention{}.snapshot_log_percent;
   return profile;
 }
 

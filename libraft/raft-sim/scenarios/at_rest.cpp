@@ -99,8 +99,9 @@ struct RestJudge {
     const Retention& retention = options.retention;
     const std::uint64_t entries = status.last_index.next().value - status.first_index.value;
     const std::uint64_t per_entry = is_durable ? 0 : retention.snapshot_bytes_per_entry.value_or(0);
+    const std::uint64_t counted_bytes = largest_bytes * retention.snapshot_log_percent / 100;
     const std::uint64_t due =
-        std::max(retention.snapshot_log_entries, per_entry == 0 ? 0 : largest_bytes / per_entry);
+        std::max(retention.snapshot_log_entries, per_entry == 0 ? 0 : counted_bytes / per_entry);
     const bool is_long = entries > 2 * due + retention.trailing_entries;
     return is_long ? "more of its log than the retention allows" : nullptr;
   }

@@ -169,6 +169,9 @@ Profile draw_profile(std::uint64_t seed, const Options& options) {
   // Both limits of the log then follow the size of a snapshot, as the default ones do.
   if (group.retention.snapshot_log_bytes < Retention{}.snapshot_log_bytes) {
     group.retention.snapshot_bytes_per_entry = dice.between(4, 40);
+    if (dice.chance(50)) {
+      group.retention.snapshot_log_percent = static_cast<std::uint32_t>(dice.between(10, 100));
+    }
   }
 
   Dice limits(seed * 8 + 3);

@@ -488,6 +488,9 @@ void GroupLife::renamed(const std::string& from, const std::string& to) {
   if (file != nullptr && !world_.profile().is_durable && storage::parse_snapshot_name(to, id_) &&
       replica::log_entries_max(retention, file->size()) > retention.snapshot_log_entries) {
     world_.effects().reach("the limit on entries grows");
+    if (retention.snapshot_log_percent < 100) {
+      world_.effects().reach("the limit on entries grows by a percentage");
+    }
   }
   const auto parsed = storage::parse_snapshot_name(from, id_);
   if (!parsed) return;
