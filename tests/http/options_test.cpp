@@ -71,6 +71,16 @@ TEST_CASE("comparing is on by default, and a priority is a small number", "[http
   }
 }
 
+TEST_CASE("the log's percentage of a snapshot is from 10 to 100", "[http][options]") {
+  CHECK(good({"--dev", "--snapshot-log-percent=10"}).options.snapshot_log_percent == 10);
+  CHECK(good({"--dev", "--snapshot-log-percent=100"}).options.snapshot_log_percent == 100);
+  for (const char* bad : {"9", "101", "0", "-25", "0.25", "25%", "4294967321"}) {
+    const auto end = ended({"--dev", std::string("--snapshot-log-percent=") + bad});
+    CHECK(end.code == 2);
+    CHECK_THAT(end.text, Catch::Contains("from 10 to 100"));
+  }
+}
+
 TEST_CASE("the defaults are those of the documentation", "[http][options]") {
   const Options options = good({"--node=1"}).options;
   CHECK(to_string(options.http) == "127.0.0.1:6000");
@@ -80,6 +90,7 @@ TEST_CASE("the defaults are those of the documentation", "[http][options]") {
   CHECK(options.join_timeout == std::chrono::seconds(30));
   CHECK(options.value_bytes_max == 1u << 20);
   CHECK(options.snapshot_log_bytes == 64u << 20);
+  CHECK(options.snapshot_log_percent == 100);
   CHECK(options.log_cache_bytes == 32u << 20);
   CHECK(options.election_timeout == std::chrono::milliseconds(500));
   CHECK(options.heartbeat == std::chrono::milliseconds(50));

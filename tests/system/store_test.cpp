@@ -28,6 +28,30 @@ TEST_CASE("a start with three flags finds the keys, whichever store they are in"
   }
 }
 
+// Would catch a flag that does not reach the library.
+TEST_CASE("--snapshot-log-percent shortens the log beside a large snapshot", "[system][start]") {
+  Cluster cluster("memory", {"--snapshot-log-bytes=4KiB", "--snapshot-log-percent=10"});
+  cluster.found(1);
+  HttpClient client = cluster.client(1);
+  const auto write = [&](int keys) {
+    for (int key = 0; key < keys; ++key) {
+      const auto reply = client.put("/v1/kv/" + std::to_string(key), std::string(20'000, 'v'));
+      REQUIRE(reply.status / 100 == 2);
+    }
+  };
+  const auto taken = [&] {
+    const std::string name = "\nraft_snapshots_taken_total ";
+    const std::string page = client.get("/metrics").body;
+    return std::stoi(page.substr(page.find(name) + name.size()));
+  };
+  write(50);
+  for (int round = 0; round < 4; ++round) {
+    const int before = taken();
+    write(10);
+    wait_for("a snapshot follows a fifth of the data", [&] { return taken() > before; });
+  }
+}
+
 TEST_CASE("another store than the directory's is refused with exit code 2", "[system][start]") {
   const std::string store = any_store();
   const std::string other = store == "memory" ? "rocksdb" : "memory";
