@@ -1,4 +1,4 @@
-"""kvserver and Valkey behind one interface, and the writes that fill them, for keys_per_gib.py."""
+"""kvserver and Valkey behind one interface, and the writes that fill them."""
 import base64
 import contextlib
 import http.client
@@ -37,8 +37,8 @@ class Kvserver:
 
     @classmethod
     @contextlib.contextmanager
-    def running(cls, binary: str, data_mib: int) -> Iterator["Kvserver"]:
-        flags = [f"--max-data={data_mib}MiB", "--election-timeout=3s", "--keep-slow-leader"]
+    def running(cls, binary: str, data_mib: int, *more: str) -> Iterator["Kvserver"]:
+        flags = [f"--max-data={data_mib}MiB", "--election-timeout=3s", "--keep-slow-leader", *more]
         with LoadedCluster.running(binary, flags, parent=".") as cluster:
             yield cls(cluster)
 
@@ -205,22 +205,22 @@ def repeating(interval: float, work: Callable[[], object]) -> Iterator[None]:
 
 
 class Writes:
-    """Keys with a time to live, in a scattered order. Each value has a random size in `sizes`."""
+    """Keys with a time to live, in a scattered order. Each value has a random one of `sizes`."""
 
-    def __init__(self, cache: Kvserver | Valkey, sizes: range, key_bytes: int) -> None:
+    def __init__(self, cache: Kvserver | Valkey, sizes: Sequence[int], key_bytes: int) -> None:
         self.cache, self.sizes, self.padding = cache, sizes, b"x" * (key_bytes - 11)
-        self.pair_bytes = key_bytes + (sizes[0] + sizes[-1]) // 2
+        self.pair_bytes = key_bytes + sum(sizes) // len(sizes)
         self.batch_keys = max(1, min(125, 256_000 // self.pair_bytes))
         self.draw = random.Random(2).random
         self.filled = 0  # How many keys it took to fill the cache.
         self.used = 0  # No key with this number or a higher one has been written.
 
     def batch(self, numbers: Iterable[int]) -> Batch:
-        draw, least, choices, batch = self.draw, self.sizes[0], len(self.sizes), []
+        draw, sizes, choices, batch = self.draw, self.sizes, len(self.sizes), []
         for number in numbers:
             at = int(draw() * 3e6)
             key = b"k%d%b" % (10**9 + number * 2_654_435_761 % 8_999_999_999, self.padding)
-            batch.append((key, TEXT[at:at + least + int(draw() * choices)]))
+            batch.append((key, TEXT[at:at + sizes[int(draw() * choices)]]))
         return batch
 
     def write_in_order(self, first: int) -> int:
