@@ -283,8 +283,7 @@ class App {
     options.limits.command_bytes_max =
         std::max(options.limits.command_bytes_max, options_.value_bytes_max + command_overhead);
     options.limits.log_cache_bytes = options_.log_cache_bytes;
-    options.retention.snapshot_log_bytes = options_.snapshot_log_bytes;
-    options.retention.snapshot_log_percent = options_.snapshot_log_percent;
+    options.retention = options_.retention;
     // A restart replays at most three million entries for each GB of the snapshot.
     options.retention.snapshot_bytes_per_entry = 512;
     return options;

@@ -42,8 +42,7 @@ struct Options {
   raft::Duration idle_timeout{0};
   std::size_t value_bytes_max = 0;
   std::optional<std::uint64_t> data_bytes_max;  ///< 0: no bound. Absent: as the store has it.
-  std::size_t snapshot_log_bytes = 0;
-  std::uint32_t snapshot_log_percent = 0;
+  raft::Retention retention;
   std::size_t log_cache_bytes = 0;
   std::size_t watch_history_bytes = 0;
   bool send_to_all = false;

@@ -72,8 +72,9 @@ TEST_CASE("comparing is on by default, and a priority is a small number", "[http
 }
 
 TEST_CASE("the log's percentage of a snapshot is from 10 to 100", "[http][options]") {
-  CHECK(good({"--dev", "--snapshot-log-percent=10"}).options.snapshot_log_percent == 10);
-  CHECK(good({"--dev", "--snapshot-log-percent=100"}).options.snapshot_log_percent == 100);
+  CHECK(good({"--dev", "--snapshot-log-percent=10"}).options.retention.snapshot_log_percent == 10);
+  CHECK(good({"--dev", "--snapshot-log-percent=100"}).options.retention.snapshot_log_percent ==
+        100);
   for (const char* bad : {"9", "101", "0", "-25", "0.25", "25%", "4294967321"}) {
     const auto end = ended({"--dev", std::string("--snapshot-log-percent=") + bad});
     CHECK(end.code == 2);
@@ -89,8 +90,8 @@ TEST_CASE("the defaults are those of the documentation", "[http][options]") {
   CHECK_FALSE(options.store);
   CHECK(options.join_timeout == std::chrono::seconds(30));
   CHECK(options.value_bytes_max == 1u << 20);
-  CHECK(options.snapshot_log_bytes == 64u << 20);
-  CHECK(options.snapshot_log_percent == 100);
+  CHECK(options.retention.snapshot_log_bytes == 64u << 20);
+  CHECK(options.retention.snapshot_log_percent == 100);
   CHECK(options.log_cache_bytes == 32u << 20);
   CHECK(options.election_timeout == std::chrono::milliseconds(500));
   CHECK(options.heartbeat == std::chrono::milliseconds(50));
