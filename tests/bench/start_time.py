@@ -86,6 +86,7 @@ class Follower:
         self.cache, self.node = cache, cache.nodes[-1]
         self.writes = Writes(cache, sizes, KEY_BYTES)
         self.writes.fill()
+        expect(cache.installations() == 0, "the follower has received more than the log")
         self.entry_bytes = self.node.metric("raft_bytes_received_total") / cache.log_position()
         self.write_until_snapshot_after(cache.log_position())
 
@@ -125,10 +126,12 @@ class Follower:
         seconds = time.monotonic() - begun
         to_disk = (self.disk_bytes() - disk_bytes) / (written * self.writes.pair_bytes)
         snapshots = self.node.metric("raft_snapshots_taken_total") - snapshots
+        expect(self.cache.cluster.leader() is self.cache.nodes[0], "the leader has changed")
         rounds = sorted(self.cache.rounds)
         p50, p99 = (1000 * rounds[int(share * len(rounds))] for share in (0.5, 0.99))
         return (f"{written / seconds:,.0f} writes/s, p50 {p50:.0f} ms, p99 {p99:.0f} ms, "
-                f"{to_disk:.1f} bytes to disk ({seconds:.0f} s, {snapshots} snapshots)")
+                f"{to_disk:.1f} bytes to disk ({seconds:.0f} s; the follower took {snapshots} "
+                f"snapshots and installed {self.cache.installations()})")
 
     def write_average_log(self, percent: int) -> None:
         def average() -> float:
@@ -166,7 +169,6 @@ def run_kvserver(options: argparse.Namespace, values: str, percent: int) -> Star
         follower = Follower(cache, SIZES[values])
         print(f"{name}: {follower.measure_writes(options.seconds)}", flush=True)
         follower.write_average_log(percent)
-        expect(cache.installations() == 0, "the follower has fallen behind")
         starts = follower.measure_starts(options.starts)
     print(f"{name}: {starts}", flush=True)
     return starts
