@@ -19,6 +19,8 @@ foreach(tree ${LIBRAFT_TEST_SERVERS})
 endforeach()
 add_dependencies(raft_tests kvctl)
 raft_register(operator.prometheus COMMAND ${python} -B ${CMAKE_CURRENT_SOURCE_DIR}/prometheus.py)
+raft_register(operator.nginx COMMAND ${python} -B ${CMAKE_CURRENT_SOURCE_DIR}/nginx.py
+  $<TARGET_FILE:kvserver> $<TARGET_FILE:kvctl>)
 raft_register(operator.failed_steps
   COMMAND ${python} -B ${CMAKE_CURRENT_SOURCE_DIR}/failed_steps.py)
 raft_register(operator.chores
