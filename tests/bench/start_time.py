@@ -14,7 +14,7 @@ writes random keys at full speed, in rounds of 24 batches, and about half of the
 
 Valkey gets as many keys and the same kind of writes. It is killed when its append-only file has the
 average length under its default rule, and its start ends when it has loaded that file.
-The files of both are in the page cache.
+The page cache is not emptied before a start.
 """
 import argparse
 import dataclasses
