@@ -37,6 +37,9 @@ def gate_is_shut_beside_a_replica_that_does_not_run(_: None) -> None:
                           if "group 7: follower" in raftctl("status", node.directory).stdout)
             absent.answers(verb, "ok")
             others = [node for node in nodes if node is not absent]
+            # The leader learns of the stop a moment later, and may still be in its former sleep.
+            until(lambda: any("AWAY" in raftctl("status", node.directory).stdout
+                              for node in others), "the leader misses the replica")
             fall_asleep(others)
             gates = [raftctl("status", node.directory, "--wait=1s", "--healthy") for node in others]
             expect(any(f"voter {absent.id} is away" in gate.stderr and "AWAY" in gate.stdout
