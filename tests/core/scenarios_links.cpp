@@ -195,6 +195,32 @@ TEST_CASE("a leader keeps its vote while all new voters decline", "[membership]"
   CHECK(cluster.core(n3).change_waits_for().empty());
 }
 
+// Would catch a leader that takes a restart or a healing for a mended link.
+TEST_CASE("a voter that cannot repeat its decline does not end the wait", "[membership]") {
+  Cluster cluster;
+  lead_decliners(cluster, {n2, n3});
+  REQUIRE(cluster.change(n1, removing({n1})));
+  cluster.run_for(1s);
+  NodeId successor = n2;
+  SECTION("it has applied nothing since its restart") {
+    cluster.crash(n2);
+    cluster.restart(n2);
+    cluster.hold_machine(n2);
+    cluster.decline(n2, true);
+    cluster.run_for(1s);
+    cluster.release_machine(n2);
+  }
+  SECTION("it heals") {
+    cluster.lose_machine(n2);
+    successor = n3;
+  }
+  cluster.run_for(1s);
+  REQUIRE(cluster.leader() == n1);
+  REQUIRE(cluster.core(n1).membership().membership->is_joint());
+  cluster.decline(successor, false);
+  CHECK(cluster.run_until([&] { return cluster.leader() == successor; }, 100ms));
+}
+
 // Would catch a leader that believes a report on the former membership.
 TEST_CASE("a new voter without the joint entry is no successor", "[membership]") {
   Cluster cluster(five_voters());

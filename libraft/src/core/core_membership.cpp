@@ -12,11 +12,7 @@ namespace {
 bool one_more_enlarges_majority(std::size_t voters) { return voters % 2 == 1; }
 
 /// Whether a node reports that it reaches no majority, or will be able to report that only later.
-/// Its report has no room for it while it restores a snapshot or has applied nothing.
-bool may_lack_majority(const Health& health) {
-  return health.declines() || health.state == Health::State::restoring ||
-         (health.state == Health::State::serving && health.applied == Index{});
-}
+bool may_lack_majority(const Health& health) { return health.declines() || hides_decline(health); }
 
 }  // namespace
 
@@ -198,7 +194,7 @@ bool Core::waits_for_successor() const {
   const auto could_lead = [&](NodeId id) {
     if (id == options_.id) return true;
     const Progress& peer = leader.peers.at(id);
-    return peer.match >= membership().index && !peer.health.declines();
+    return peer.match >= membership().index && !peer.has_declined;
   };
   return !leader.is_change_forced &&
          std::ranges::none_of(membership().membership->voters(), could_lead);

@@ -53,6 +53,13 @@ class Inflight {
   Instant answered_{};                ///< When the newest left that was answered.
 };
 
+/// Whether this report has no room to say that its node declines to lead: the node restores a
+/// snapshot, heals, or has applied nothing since its start.
+inline bool hides_decline(const Health& health) {
+  return !health.has_machine() ||
+         (health.state == Health::State::serving && health.applied == Index{});
+}
+
 struct Progress {
   enum class State : std::uint8_t {
     probe,      ///< Where the logs agree is not known: one append at a time.
@@ -124,6 +131,7 @@ struct Progress {
   Instant has_clients_until{};   ///< It has forwarded a request lately.
 
   Health health;               ///< As it told last.
+  bool has_declined = false;   ///< In its last report that had room for that: see hides_decline().
   bool is_lost = false;        ///< Its connection broke, and there is no new one.
   Duration heard_clock{0};     ///< Its own, at its last answer in this session; 0: not known.
   Instant first_answer_due{};  ///< Until then, or its answer, any bytes of its node are contact.
