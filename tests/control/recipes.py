@@ -84,7 +84,9 @@ def members_are_drained_moved_replaced_and_added(folder):
             f"--through={one.address}"]
     (four.directory / ".store/table").mkdir(parents=True)
     exits(1, "it has .store", *join)
-    (four.directory / ".store").rename(four.directory / ".snapshot")
+    (four.directory / ".store").rename(four.directory / "store/.tables")
+    exits(1, "it has store", *join)
+    (four.directory / "store/.tables").rename(four.directory / ".snapshot")
     must(*join)
     four.run()
     five.run()
