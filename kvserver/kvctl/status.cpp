@@ -190,9 +190,13 @@ std::uint64_t size_in(const json::value& status, const char* name) {
 void warn_of_small_limits(const json::value& best, Health& health) {
   const std::uint64_t data = size_in(best, "bytes");
   std::uint64_t usual = 0;
+  std::set<std::uint64_t> limits;
   for (const json::value& node : health.nodes) {
     if (field(node, "role") == "leader") usual = size_in(node.at("status"), "max_data");
+    if (is_voter(node)) limits.insert(size_in(node.at("status"), "max_data"));
   }
+  // The last write to a full cache takes the data a little above a limit that all voters share.
+  if (limits.size() == 1 && data < usual + usual / 8) return;
   for (const json::value& node : health.nodes) {
     const std::uint64_t limit = size_in(node.at("status"), "max_data");
     if (!is_voter(node) || limit == 0 || (limit >= data && 2 * limit >= usual)) continue;

@@ -169,9 +169,21 @@ def voter_with_a_small_limit_is_named(_: None) -> None:
                 expect(warning in each and each.startswith(f"node {small.number} "), each)
 
 
+def full_cache_with_equal_limits_gets_no_such_warning(_: None) -> None:
+    with founded(2, "--max-data=1MiB") as cluster:
+        leader = cluster.leader()
+        put(leader, "first", bytes(1_048_000))
+        put(leader, "second", bytes(1_000))
+        cluster.wait(lambda: all(node.status()["bytes"] > 1 << 20 for node in cluster.nodes),
+                     "the data exceeds the limit")
+        warnings = kvctl_status(cluster.nodes)["warnings"]
+        expect(not any("has a --max-data" in each for each in warnings), f"{warnings}")
+
+
 CASES = [leader_stays_while_its_followers_are_apart, old_voters_stay_while_the_new_ones_are_apart,
          learner_that_reaches_only_the_leader_gets_no_vote,
-         transfer_succeeds_while_commits_stand_still, voter_with_a_small_limit_is_named]
+         transfer_succeeds_while_commits_stand_still, voter_with_a_small_limit_is_named,
+         full_cache_with_equal_limits_gets_no_such_warning]
 
 if __name__ == "__main__":
     sys.exit(run_cases(CASES, None, sys.argv[3:]))
