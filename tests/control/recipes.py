@@ -441,13 +441,15 @@ def one_node_is_monitored_through_its_troubles(folder):
     exits(1, "raftctl: less than 256 MiB", "status", node.directory, "--wait=1s", "--healthy")
     (node.directory / "filler").unlink()
     node.has_voters(1)
+    # The status shows the free space at once, but the leader takes commands from its next tick on.
+    until(lambda: node.ask("count") == "2", "the node continues by itself")
 
     node.answers("hang", "ok")
 
     def see_the_hang():
         node.shows(r"an entry has waited \d+ s for the state machine", 1)
         (folder / "release").touch()
-    expect(node.ask("count", see_the_hang) == "2", "the command is lost")
+    expect(node.ask("count", see_the_hang) == "3", "the command is lost")
     node.has_voters(1)
 
     node.process.send_signal(signal.SIGSTOP)
