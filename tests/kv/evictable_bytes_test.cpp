@@ -94,7 +94,8 @@ TEST_CASE("counting evictable bytes passes over no tombstone while no key is in 
   rocksdb::SetPerfLevel(rocksdb::kEnableCount);
   rocksdb::PerfContext& counts = *rocksdb::get_perf_context();
   counts.Reset();
-  const Command command = test::put_command(name(399), "");
+  const Bytes key = name(399);
+  const Command command = test::put_command(key, "");
   CHECK(cache.driver.store().evictable_bytes(50 * key_cost, command).value() >= 50 * key_cost);
   CHECK(counts.prev_on_memtable_count == 0);
 }
