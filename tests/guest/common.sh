@@ -50,12 +50,14 @@ change() {
 # under_load COMMAND... runs the command while a client increments a counter. No call may fail, and
 # each must count once.
 under_load() {
-  local client count
+  local client count start longest=0
   rm -f load.stop
   kvctl put calls 0
   for ((count = 1; ; ++count)); do
+    start=$SECONDS
     prints $count kvctl incr calls
-    if [ -e load.stop ]; then echo "all $count calls have succeeded" && break; fi
+    longest=$((SECONDS - start > longest ? SECONDS - start : longest))
+    if [ -e load.stop ]; then echo "all $count calls have succeeded; the longest took about $longest s" && break; fi
     sleep 0.2
   done &
   client=$!

@@ -102,7 +102,7 @@ start_node() {
   ip address add 10.1.0.2/24 dev "$card"
   ip link set "$card" up
   ip route add default via 10.1.0.1
-  modprobe -a br_netfilter overlay
+  modprobe -a br_netfilter overlay nf_conntrack
   sysctl -q net.ipv4.ip_forward=1
   mkdir -p /etc/cni/net.d /volumes/{1..12}
   cat >/etc/cni/net.d/bridge.conf <<END
@@ -189,8 +189,8 @@ delete_pod() {
   expect_members 3
 }
 
-has_exited_with_78() {
-  says 78 kubectl get "pod/$1" --output=jsonpath='{.status.containerStatuses[0].lastState.terminated.exitCode}'
+last_exit_code() {
+  kubectl get "pod/$1" --output=jsonpath='{.status.containerStatuses[0].lastState.terminated.exitCode}'
 }
 
 # from_table TASK ID prints the task's first command of kubectl in the manual's table.
@@ -202,7 +202,7 @@ lose_volume() {
   local command
   command=$(from_table 'replace a node whose volume is lost' 1)
   ${command:?}
-  await has_exited_with_78 kvserver-1
+  await says 78 last_exit_code kvserver-1
   kubectl exec kvserver-2 -- kvctl members remove 1 "${slow_client[@]:?}"
   expect_members 3
 }
@@ -222,7 +222,7 @@ grow_and_shrink() {
 
 lose_majority() {
   kubectl delete {pvc/data-,pod/}kvserver-{1,3}
-  await has_exited_with_78 kvserver-1
+  await says 69 last_exit_code kvserver-1  # No leader answers its join.
   follow operations.md 'A lost majority on Kubernetes'
   expect_members 3
 }
