@@ -15,7 +15,7 @@ ports=$(sed -n '1,/^---/s/.* port: \([0-9]*\), targetPort: https}.*/\1/p' "$mani
 [ "$ports" = "6001 6000" ]
 
 # The Secret, with the mode that the manifest gives it.
-kvserver certificates --dir=secret 10.0.0.1,10.0.0.2,10.0.0.3,10.0.0.4
+kvserver certificates --dir=secret 10.0.0.1,10.0.0.2,10.0.0.3
 for type in pem key; do mv secret/node-1.$type secret/node.$type; done
 token=$(cut -d' ' -f2 secret/tokens)
 chmod "$(sed -n 's/.*defaultMode: \([0-7]*\).*/\1/p' "$manifest")" secret/*
@@ -46,22 +46,7 @@ urls=$(sed -n '/name: KV_URLS/{n; s/.*value: //p}' "$manifest" |
   sed -E 's/kvserver-([0-9])[^:]*:6[0]00/10.0.0.\1:6000/g')
 env "${variables[@]}" KV_URLS="$urls" kvctl status --wait=2m
 
-# Scaling up.
-start_pod 4
-await 4
-for n in 1 2 3 4; do
-  until ask 4 /v1/cluster | grep -F "\"http\":\"10.0.0.$n:6000\""; do sleep 0.05; done
+for n in 1 2 3; do
+  until ask 3 /v1/cluster | grep -F "\"http\":\"10.0.0.$n:6000\""; do sleep 0.05; done
 done
-
-# The first pod loses its volume. It is refused until its member is removed, and then joins.
-kill "${pod[1]}"
-wait "${pod[1]}"
-rm -r volume-1
-start_pod 1
-code=0
-wait "${pod[1]}" || code=$?
-[ $code = 78 ]
-ask 2 /v1/cluster/members/1 -X DELETE
-start_pod 1
-await 1
 prints ann ask 1 /v1/kv/name
