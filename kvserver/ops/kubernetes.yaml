@@ -1,6 +1,6 @@
 # Three nodes for Kubernetes 1.31 or newer: kubectl apply -f kvserver/ops/kubernetes.yaml
 # It needs the image of the Dockerfile, and the Secret kvserver. docs/server/operations.md shows how
-# to make that. This file has not been run on Kubernetes; the tests use its arguments on one host.
+# to make that.
 #
 # All pods share one certificate. It must list every DNS name by which clients reach the Service,
 # because clients check the name, and a node answers 421 to a Host header that it does not know.
