@@ -13,9 +13,24 @@ kvctl() { command kvctl "$@" "${slow_client[@]}"; }
 
 say() { printf '== %(%T)T %s\n' -1 "$*"; }
 fail() { echo "$*" >&2 && exit 1; }
-same() { [ "$1" = "$2" ] || fail "\"$1\" instead of \"$2\""; }
-prints() { same "$("${@:2}")" "$1"; }
-says() { [ "$("${@:2}")" = "$1" ]; }
+
+# says TEXT COMMAND... tells whether the command succeeds and prints the text. `prints` demands that.
+says() {
+  local output
+  output=$("${@:2}") && [ "$output" = "$1" ] && return
+  echo "${*:2}: a failure, or \"$output\" instead of \"$1\"" >&2
+  return 1
+}
+prints() { says "$@" || exit; }
+
+# renews LISTER COMMAND... demands that the command replaces each line that LISTER prints.
+renews() {
+  local before after
+  before=$($1)
+  "${@:2}"
+  after=$($1)
+  if grep -Fx "$before" <<<"$after"; then fail "${*:2} has left this unchanged"; fi
+}
 
 # await COMMAND... repeats the command until it succeeds.
 await() {

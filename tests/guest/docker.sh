@@ -14,7 +14,7 @@ on_host() {
   guest limit_memory
   guest start_compose
   guest lose_volume
-  guest change_addresses
+  guest renews addresses change_addresses
 }
 
 health() { docker inspect --format '{{.State.Health.Status}}' "$@" | xargs; }
@@ -88,12 +88,10 @@ addresses() {
 }
 
 change_addresses() {
-  local former subnet
-  former=$(addresses)
+  local subnet
   subnet=$(docker network inspect --format '{{(index .IPAM.Config 0).Subnet}}' ops_default)
   compose down
   docker network create --subnet="$subnet" occupant
   compose up --detach
-  if addresses | grep -Fx "$former"; then fail "a container has kept its address"; fi
   expect_cluster
 }

@@ -175,10 +175,7 @@ restart_pods() {
 pod_ids() { kubectl get pods --output=jsonpath='{range .items[*]}{.metadata.uid}{"\n"}{end}'; }
 
 update() {
-  local former
-  former=$(pod_ids)
-  under_load restart_pods
-  if pod_ids | grep -Fx "$former"; then fail "a pod was not replaced"; fi
+  renews pod_ids under_load restart_pods
   expect_members 3
 }
 
@@ -211,7 +208,7 @@ grow_and_shrink() {
   local n
   kubectl scale statefulset kvserver --replicas=5
   expect_members 5
-  kvctl transfer 1
+  kvctl transfer 5  # The removal of a leader is the harder case.
   for n in 5 4; do
     kvctl members remove $n
     kubectl scale statefulset kvserver --replicas=$((n - 1))

@@ -6,14 +6,14 @@ on_host() {
   local moment
   install -t srv "${here:?}/writer.py"
   new_disks
-  for moment in writes backup snapshot={memory,rocksdb}-{ext4,xfs}; do round "$moment"; done
+  for moment in writes backup={ext4,xfs} snapshot={memory,rocksdb}-{ext4,xfs}; do round "$moment"; done
   round check
   say "$(grep -c '^write ' srv/acknowledged) writes and $(grep -c '^backup ' srv/acknowledged)" \
     "backups have survived"
 
   say "the control: without syncs, each node must lose writes, and each backup must be lost"
   new_disks
-  round backup eatmydata
+  round backup=ext4,xfs eatmydata
   round control
 }
 
@@ -37,9 +37,9 @@ round() {
 check_and_write() {
   modprobe xfs
   mkdir /mnt/{ext4,xfs}
-  mount -t ext4 /dev/vdc /mnt/ext4
+  # By default the kernel would make up for a missing sync within half a minute.
+  sysctl -q vm.dirty_writeback_centisecs=0 fs.xfs.xfssyncd_centisecs=360000
+  mount -t ext4 -o commit=3600 /dev/vdc /mnt/ext4
   mount -t xfs /dev/vdd /mnt/xfs
-  # The kernel would otherwise make up for a missing sync within half a minute.
-  sysctl -q vm.dirty_writeback_centisecs=0
   PATH=/srv/package/usr/bin:$PATH "${@:2}" python3 /srv/writer.py "$1" "${slow_client[@]:?}"
 }

@@ -5,8 +5,11 @@ on_host() {
   install -D -t srv/last "${last_package:?}"
   install -D -t srv/new "${package:?}"
   power_on ''
-  guest install_last_release
+  guest install_cluster last
   guest upgrade
+  cut_power
+  power_on ''
+  guest install_cluster new
   guest reload
   guest replace
   reboot_guest
@@ -30,7 +33,7 @@ expect_cluster() {
   prints /var/lib/kvserver/node-3/kv/CURRENT compgen -G '/var/lib/kvserver/*/kv/CURRENT'  # RocksDB's.
 }
 
-install_last_release() {
+install_cluster() {
   local unit
   systemctl --version | sed -n 1p
   uname -sr
@@ -40,7 +43,7 @@ install_last_release() {
   done
   printf '[Service]\nEnvironment=KVSERVER_STORE=rocksdb\n' >/etc/systemd/system/kvserver@3.service.d/store.conf
   cd cluster || exit
-  cp -r /srv/last packages
+  cp -r "/srv/$1" packages
   follow first-cluster.md Install 2
   follow first-cluster.md 'Start three nodes'
   follow first-cluster.md 'Use it from the command line'
@@ -55,6 +58,7 @@ upgrade() {
   for process in $(property MainPID "${nodes[@]}"); do
     dpkg-deb --fsys-tarfile packages/*.deb | tar -xO ./usr/bin/kvserver | cmp - "/proc/$process/exe"
   done
+  expect_cluster
 }
 
 serves_certificate() {
@@ -71,16 +75,15 @@ reload() {
   prints "$processes" property MainPID "${nodes[@]}"
 }
 
-instance() { kvctl members --json | jq -er ".members[] | select(.id == $1).instance"; }
+third_instance() { kvctl members --json | jq -er '.members[] | select(.id == 3).instance'; }
 
 replace() {
   local former
   expect_cluster
-  former=$(instance 3)
+  former=$(third_instance)
   if systemctl start kvserver-replace@3; then fail "a running node was replaced"; fi
-  prints "$former" instance 3
-  follow first-cluster.md 'Replace a node'
-  [ "$(instance 3)" != "$former" ] || fail "node 3 is the old member"
+  prints "$former" third_instance
+  renews third_instance follow first-cluster.md 'Replace a node'
 
   # systemd restarts a killed node. But it gives up on one that has lost its data.
   rm -r /var/lib/kvserver/node-2

@@ -4,8 +4,8 @@ It looks for all that /srv/acknowledged lists. Then it writes, and asks for a po
 The host limits the time of each wait.
 
   writes          in the middle of the writes
-  backup          as soon as kvctl has reported a backup on each file system
-  snapshot=NODE   as soon as that node has taken a snapshot
+  backup=DISK,... as soon as kvctl has reported a backup on each of these file systems
+  snapshot=NODE   as soon as that node has taken a snapshot and dropped the log before it
   check           at once
   control         at once, and all nodes and backups must have lost something
 """
@@ -86,13 +86,13 @@ class Node:
                 raise RuntimeError(self.log.read_text())
 
     def await_snapshot(self) -> None:
-        """RocksDB flushes its keys instead, and the node then compacts its log."""
-        metric = "first_index" if "rocksdb" in self.name else "snapshots_taken_total"
+        """Until the node drops its log, it could start without the snapshot or RocksDB's flush."""
         values: set[bytes] = set()
         while len(values) < 2:
             self.ask("PUT", "/v1/kv/filler", "x" * 100_000)  # The log grows, but not the data.
             metrics = self.ask("GET", "/metrics") or b""
-            values.update(re.findall(rf"^raft_{metric}\b.*".encode(), metrics, re.M))
+            values.update(re.findall(rb"^raft_first_index\b.*", metrics, re.M))
+        self.ask("PUT", "/v1/kv/filler", "")  # Its sync covers the log's new beginning.
 
     def back_up(self, disk: str) -> None:
         path = f"/mnt/{disk}/backup"
@@ -117,6 +117,8 @@ def check(nodes: list[Node], must_lose: bool) -> None:
             say(f"lost by {name}: {loss.strip()}")
     if any(bool(loss) != must_lose for loss in losses.values()):
         sys.exit(f"wrong: {losses}")
+    if must_lose and not any("writes, such as" in str(loss) for loss in losses.values()):
+        sys.exit("no node has started, so the control has not tried the comparison of keys")
 
 
 def write_until(moment: str, nodes: list[Node]) -> None:
@@ -126,13 +128,14 @@ def write_until(moment: str, nodes: list[Node]) -> None:
         writer.start()
     while min(node.writes for node in nodes) < 100:
         time.sleep(0.1)
-    if moment == "backup":
+    if moment.startswith("backup="):
         # The syncs of further writes would also save the backup's name.
         stop.set()
         for writer in writers:
             writer.join()
         for node, disk in zip((nodes[0], nodes[-1]), DISKS):
-            node.back_up(disk)
+            if disk in moment:
+                node.back_up(disk)
     elif moment != "writes":
         (chosen,) = (node for node in nodes if moment == f"snapshot={node.name}")
         chosen.await_snapshot()
