@@ -83,8 +83,8 @@ def main(programs, release, folder):
             expect(re.match(answers, printed), f"the ledger answers {requests!r} with {printed!r}")
 
     def check_change_feed():
-        feed = "ann has ticket 1\nmissed some; 1001 tickets are drawn\neve has ticket 1002\n"
-        check(start("change_feed"), feed, "ann\n" + "crowd " * 1000 + "\neve\n")
+        test = os.path.join(os.path.dirname(__file__), "../node/change_feed_example.py")
+        subprocess.run([test, os.path.join(programs, f"{release}_change_feed")], check=True)
 
     def check_rocksdb_node():
         counters = tempfile.mkdtemp(dir=folder)

@@ -35,9 +35,7 @@ target_link_libraries(change_feed PRIVATE libraft::raft libraft_flags)
 target_compile_options(change_feed PRIVATE ${test_options})
 add_dependencies(raft_tests change_feed)
 raft_register(change_feed_example
-  COMMAND ${CMAKE_COMMAND} -DPROGRAM=$<TARGET_FILE:change_feed>
-    -DFOLDER=${CMAKE_CURRENT_BINARY_DIR}/feed-data
-    -P ${CMAKE_CURRENT_SOURCE_DIR}/change_feed_example.cmake)
+  COMMAND ${python} -B ${CMAKE_CURRENT_SOURCE_DIR}/change_feed_example.py $<TARGET_FILE:change_feed>)
 
 # It mostly waits, so it begins early.
 set_property(TEST ${test_prefix}node_test PROPERTY COST 2)
