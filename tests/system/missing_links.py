@@ -75,9 +75,10 @@ def leader_stays_while_its_followers_are_apart(_: None) -> None:
     with founded(3) as cluster:
         leader = cluster.leader()
         one, two = followers = cluster.others(leader)
+        # A held link keeps its connection open, and would also hold back the end of it.
+        one.stop()
+        cluster.wait(lambda: not is_connected(two, one), "the connection has ended")
         with cluster.network.holding(links(followers, followers)):
-            one.stop()  # Otherwise the connection stays open, and is missed only much later.
-            cluster.wait(lambda: not is_connected(two, one), "the connection has ended")
             one.start()
             cluster.wait(lambda: one.ask("GET", "/readyz").status == 200, "the follower is back")
             target = f"/v1/cluster/members/{leader.number}?timeout=2s"
