@@ -46,9 +46,11 @@ class Disks:
         """Leaves on each disk what the manual allows there."""
         kept = (*FILES, *FOLDERS, *self.disks, "reserve")
         for disk in (self.directory, *self.disks.values()):
-            for path in disk.iterdir():
+            for path in list(disk.iterdir()):
                 is_set_aside = disk != self.directory and path.name.startswith("replaced-")
-                if path.name not in kept and not is_set_aside:
+                if is_set_aside:  # The next replacement may run in the same second.
+                    path.rename(f"{path}-earlier")
+                elif path.name not in kept:
                     shutil.rmtree(path) if path.is_dir() else path.unlink()
 
     def check(self):
