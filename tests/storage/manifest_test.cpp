@@ -424,6 +424,7 @@ TEST_CASE("a log opens although its new manifest lists a flushed write-ahead log
   const TemporaryFolder folder;
   std::atomic<bool> is_armed = false;
   std::atomic<bool> awaits_flush = false;
+  std::atomic<bool> is_syncing = false;
   std::atomic<bool> has_changed = false;
   const bool flushes_again = GENERATE(false, true);
   Disk disk([&](Call call, const std::string& path) {
@@ -432,7 +433,15 @@ TEST_CASE("a log opens although its new manifest lists a flushed write-ahead log
     const bool is_wal = path.ends_with(".log");
     if (call == Call::create && is_wal) awaits_flush = is_armed && !has_changed;
     if (call == Call::sync && path.find("/MANIFEST") != path.npos) awaits_flush = false;
-    if (call == Call::sync && is_wal) test_support::wait_until([&] { return !awaits_flush; });
+    // A flush that ends before the write's sync begins would leave the write nothing to list.
+    if (call == Call::create && path.ends_with(".sst")) {
+      test_support::wait_until([&] { return is_syncing || !awaits_flush; });
+    }
+    if (call == Call::sync && is_wal) {
+      is_syncing = true;
+      test_support::wait_until([&] { return !awaits_flush; });
+      is_syncing = false;
+    }
     return IOStatus::OK();
   });
   auto engine = value_of(disk.open_log(folder.path()));
