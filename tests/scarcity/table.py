@@ -94,7 +94,7 @@ TABLE = [
     Row("margin-overwrite", [overwrite], room=16 * MIB),
     Row("margin-busy", [overwrite], room=16 * MIB, busy=True),
     Row("margin-slow-delete", [full_disk, delete], room=8 * MIB, slow_syncs=True),
-    Row("threads", [overwrite, delete], threads=20),
+    Row("threads", [overwrite, delete], threads=21),  # Those of an idle node, and no more.
     Row("groups-busy", [], groups=24, data=216 * MIB, busy=True),
     Row("groups-slow", [], groups=24, data=216 * MIB, slow_merges=True),
     Row("groups-threads", [overwrite], groups=24, data=216 * MIB, threads=40),
