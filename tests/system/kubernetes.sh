@@ -49,4 +49,16 @@ env "${variables[@]}" KV_URLS="$urls" kvctl status --wait=2m
 for n in 1 2 3; do
   until ask 3 /v1/cluster | grep -F "\"http\":\"10.0.0.$n:6000\""; do sleep 0.05; done
 done
+
+# The first pod loses its volume. It is refused until its member is removed, and then joins.
+kill "${pod[1]}"
+wait "${pod[1]}"
+rm -r volume-1
+start_pod 1
+code=0
+wait "${pod[1]}" || code=$?
+[ $code = 78 ]
+ask 2 /v1/cluster/members/1 -X DELETE
+start_pod 1
+await 1
 prints ann ask 1 /v1/kv/name
