@@ -71,15 +71,12 @@ set(release_tests
   "^(mutants_are_noticed|ledger_planted_bugs)$"
   # They repeat a test with more seeds or cases.
   "^(sim_campaign|sim_degraded[.]more|sim_durability_test|ledger_simulation)$"
-  "^(clients[.]outages|scarcity[.]all|control[.]advice[.]all)$"
+  "^(clients[.]outages|scarcity[.]all|control[.]advice[.]all|compat[.]converts[.]crash)$"
   # They repeat a test with another tool.
   "^(exhaustive_test|lint[.]analyser)$"
   "_same_traces_in_"
   "^tsan[.]system[.](crash|membership|session|retry|watch|stop|raft-port|token)$"
   "^tsan[.](test_cluster_test|shards_example|storage_memory_map_test[.]one_thread)"
-  # They need older releases than the last.
-  "^(compat[.](build|rolling|unreported)|promises[.]upgrade)[.](c412ef1|b8cf9d4|9ee54bd)"
-  "^compat[.]converts[.](previous|crash)$"
   # They belong to another whole build, or need a registry or a large store.
   "^(package[.](parent|training)|clients[.]npm|promises[.]damage[.]large)$")
 # So do these folders under AddressSanitizer. Their code parses no outside bytes and holds no socket.
@@ -146,6 +143,8 @@ function(raft_test name)
   list(FILTER ARGN INCLUDE REGEX "^QUICK$")
   raft_register(${name} ${ARGN} COMMAND ${name})
 endfunction()
+
+set(last_release 19022d5)  # The last entry of compat/releases.py.
 
 set(folders ${LIBRAFT_TEST_FOLDERS})
 if(NOT folders)

@@ -13,8 +13,8 @@ import shutil
 import subprocess
 import sys
 
-from packages import NPM_INSTALL, PIP_INSTALL, PYTHON, run_lines, start_node
-from releases import EXAMPLES, FIXTURES
+from installed import NPM_INSTALL, PIP_INSTALL, PYTHON, run_lines, start_node
+from releases import FIXTURES
 from rig.checks import expect, skip
 from rig.node import path_of
 from rig.process import scratch
@@ -69,7 +69,7 @@ def main(top, binary, clients, release, *freeze):
     if not shutil.which("npm") or subprocess.run([PYTHON, "-c", "import django"]).returncode:
         return skip("npm or Django is missing; tests/run --long installs them")
     node = start_node(binary, top)
-    folder = shutil.copytree(EXAMPLES / release / "adapters", top / "user")
+    folder = shutil.copytree(FIXTURES.with_name("adapter_programs") / release, top / "user")
     shutil.copytree(clients, folder / "package")
     run_lines(node, folder, [PIP_INSTALL, *NPM_INSTALL])
     for name, program in PROGRAMS.items():

@@ -6,7 +6,6 @@
     library LIBRARY_USER SHIM  both, for the library alone
     damage KVSERVER            damaged or missing files, and folders on other disks
     offline KVSERVER           inspect and recover
-    previous KVSERVER C412EF1  that release has tried the directory before, and opens it afterwards
 
 One node of a fixture runs alone, so that its log does not change. It must end up with what an
 undisturbed conversion gives; opens.py checks that this is whole.
@@ -25,7 +24,7 @@ import tempfile
 
 from opens import check_keys
 from releases import FIXTURES, library_port, unpack
-from rig.checks import Wrong, expect, skip, wait_for
+from rig.checks import Wrong, expect, wait_for
 from rig.node import Node, wait_ready
 from rig.process import end_processes, environment, scratch
 
@@ -278,26 +277,14 @@ def offline(subject):
         expect(code == 0 and "aa8bf2e" not in said, said)
 
 
-def previous(subject, c412ef1):
-    today, earlier = subject.node.binary, os.path.abspath(c412ef1)
-    subject.node.binary = earlier
-    expect(subject.node.exit_code_of_start(seconds=120) in (66, 74), "c412ef1 has opened old data")
-    subject.node.binary = today
-    subject.expect_whole("after c412ef1 has refused it")
-    subject.node.binary = earlier
-    subject.expect_whole("converted, with c412ef1")
-
-
 def main(top, part, program, *more):
     if part == "library":
         return library(top, program, *more)
-    if part == "previous" and not os.path.exists(*more):
-        return skip("there is no kvserver of c412ef1")
     chosen = SUBJECTS[:2] if part in ("damage", "full") else SUBJECTS
     subjects = [Subject(program, top, *subject) for subject in chosen]
     if part == "damage":
         return damage(*subjects)
-    check = {"crash": crash, "full": full, "offline": offline, "previous": previous}[part]
+    check = {"crash": crash, "full": full, "offline": offline}[part]
     with concurrent.futures.ThreadPoolExecutor(2) as pool:
         try:
             list(pool.map(lambda subject: check(subject, *more), subjects))

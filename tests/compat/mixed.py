@@ -1,5 +1,5 @@
 #!/usr/bin/env -S python3 -B
-"""mixed.py KVSERVER RELEASE ITS_KVSERVER STORE: changes the members of a cluster of two releases.
+"""mixed.py KVSERVER LAST_KVSERVER STORE: changes the members of a cluster of two releases.
 
 The clients of rolling.py work, and none may fail, while a node's disk is replaced, that node moves
 to other ports, and a dead node is removed and gets a successor. The leader has the other release
@@ -76,4 +76,4 @@ class Mixed(Rolling):
 
 
 if __name__ == "__main__":
-    sys.exit(main(*sys.argv[1:], kind=Mixed) if len(sys.argv) == 5 else __doc__)
+    sys.exit(main(*sys.argv[1:], kind=Mixed) if len(sys.argv) == 4 else __doc__)

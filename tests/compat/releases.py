@@ -5,11 +5,11 @@ import tarfile
 # The releases, the oldest first, and the newest cluster version that each can run.
 VERSIONS = {"aa8bf2e": 0, "c412ef1": 1, "b8cf9d4": 2, "9ee54bd": 3, "8814f5e": 4, "c03c8b7": 4,
             "8d9fa19": 4, "c28e5aa": 4, "c80228f": 4, "42ea69a": 4, "9a52b7e": 4, "9ecf749": 4,
-            "78ad507": 4}
+            "78ad507": 4, "19022d5": 4}
 RELEASES = list(VERSIONS)
+LAST = RELEASES[-1]
 LIBRARY_PORTS = dict(zip(RELEASES, (24656, 24661, 24666, 24671, 24680, 24685, 24695, 24685)))
 FIXTURES = pathlib.Path(__file__).resolve().parent / "fixtures"
-EXAMPLES = FIXTURES.with_name("examples")
 
 
 def since(release):

@@ -1,5 +1,5 @@
 #!/usr/bin/env -S python3 -B
-"""rolling.py KVSERVER RELEASE ITS_KVSERVER STORE: upgrades and downgrades three nodes under load.
+"""rolling.py KVSERVER LAST_KVSERVER STORE: upgrades and downgrades three nodes under load.
 
 Clients count, and write keys that expire or are evicted. As behind a load balancer, a node gets no
 new request shortly before it is stopped. No client repeats a request, and none may fail. In the end
@@ -14,7 +14,7 @@ import sys
 import tempfile
 import threading
 
-from releases import VERSIONS
+from releases import LAST, VERSIONS
 from rig.checks import expect, skip, wait_for
 from rig.node import Node, nodes_at, wait_ready, wait_voters
 from rig.ports import take_ports
@@ -105,8 +105,8 @@ def removed_keys(node):
 
 
 class Rolling:
-    def __init__(self, new, release, old, store, folder):
-        self.old_version, self.new_version = VERSIONS[release], None
+    def __init__(self, new, old, store, folder):
+        self.old_version, self.new_version = VERSIONS[LAST], None
         self.new, self.old, self.folder = os.path.abspath(new), os.path.abspath(old), folder
         port = take_ports(10)[0]
         *self.nodes, self.spare = nodes_at(old, folder, port, 4)
@@ -138,8 +138,7 @@ class Rolling:
         self.load.go_on(30)
 
     def versions(self):
-        # Release c412ef1 does not report its version.
-        return {node.status().get("cluster_version", 1) for node in self.nodes}
+        return {node.status()["cluster_version"] for node in self.nodes}
 
     def roll(self, *steps):
         for step in steps:
@@ -184,9 +183,7 @@ class Rolling:
             self.expect_refused(two, TOO_NEW)
             two.binary = self.new
             wait_ready([two.start(*self.flags)], PATIENCE)
-        # No answer to a request to join makes c412ef1 exit with 76, but it prints the reason.
-        code = TOO_NEW if self.old_version > 1 else 1
-        self.expect_refused(self.spare, code, f"--join={one.http}")
+        self.expect_refused(self.spare, TOO_NEW, f"--join={one.http}")
         said = self.spare.last_words()
         for version in (self.old_version, self.new_version):
             expect(re.search(rf"version {version}\b", said), said)
@@ -238,7 +235,7 @@ class Rolling:
         self.roll((three, old), (two, old), (one, old))
 
         # By its priority, each release takes the leadership from the other. One store is enough.
-        preferred = [PREFERRED] * (self.old_version >= 2 and "--store=memory" in self.flags)
+        preferred = [PREFERRED] * ("--store=memory" in self.flags)
         self.roll((one, new, *preferred), (two, new), (one, old, *preferred), (one, new))
         self.replace(three, new)
         wait_for(self.nodes, lambda: self.versions() == {self.new_version}, "a raise", PATIENCE)
@@ -254,11 +251,11 @@ class Rolling:
         print(4 * len(self.load.sums), "requests; expired and evicted:", *removed_keys(one))
 
 
-def main(new, release, old, store, kind=Rolling):
+def main(new, old, store, kind=Rolling):
     if not os.path.exists(old):
-        return skip(f"there is no kvserver of {release}")
+        return skip(f"there is no kvserver of {LAST}")
     with scratch() as folder:
-        rolling = kind(new, release, old, store, folder)
+        rolling = kind(new, old, store, folder)
         try:
             rolling.run()
         except Exception:
@@ -271,4 +268,4 @@ def main(new, release, old, store, kind=Rolling):
 
 
 if __name__ == "__main__":
-    sys.exit(main(*sys.argv[1:]) if len(sys.argv) == 5 else __doc__)
+    sys.exit(main(*sys.argv[1:]) if len(sys.argv) == 4 else __doc__)

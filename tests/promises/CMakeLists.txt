@@ -20,22 +20,16 @@ foreach(source ../system/slow_sync_shim.cpp ../system/power_cut_shim.cpp)
   list(APPEND shims --shim=$<TARGET_FILE:promises_${shim}>)
 endforeach()
 
-# The checker with all that this tree has built. tests/compat builds the earlier releases.
-set(releases ${CMAKE_CURRENT_BINARY_DIR}/../compat)
+# The checker with all that this tree has built. tests/compat builds the last release.
+set(previous ${CMAKE_CURRENT_BINARY_DIR}/../compat/${last_release}/kvserver)
 set(check ${CMAKE_CURRENT_BINARY_DIR}/check)
-set(words ${run}/check.py $<TARGET_FILE:kvserver> ${shims} --previous=${releases}/78ad507/kvserver)
+set(words ${run}/check.py $<TARGET_FILE:kvserver> ${shims} --previous=${previous})
 list(JOIN words "' '" words)
 file(GENERATE OUTPUT ${check} CONTENT "#!/bin/sh\nexec '${words}' \"$@\"\n"
   FILE_PERMISSIONS OWNER_READ OWNER_WRITE OWNER_EXECUTE)
 
 raft_register(promises.upgrade COMMAND ${check} --store=mixed --seed=1 --only comparison restore
-  PROPERTIES FIXTURES_REQUIRED 78ad507)
-# These releases run only older cluster versions, so the version rises and the release is refused.
-foreach(release b8cf9d4 9ee54bd)
-  raft_register(promises.upgrade.${release} COMMAND ${check} --store=mixed --seed=1
-    --previous=${releases}/${release}/kvserver --only comparison
-    PROPERTIES FIXTURES_REQUIRED ${release})
-endforeach()
+  PROPERTIES FIXTURES_REQUIRED last_release)
 foreach(store memory rocksdb)
   raft_register(promises.${store} COMMAND ${check} --store=${store} --seed=1 --previous=
     PROPERTIES COST 1)

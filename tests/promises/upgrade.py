@@ -8,8 +8,7 @@ PROMISES = {promises.VERSION, promises.TOO_OLD}  # Only an upgrade checks these.
 
 
 def version_of(node):
-    """The cluster version in force. Release c412ef1 does not report it."""
-    return node.status().get("cluster_version", 1)
+    return node.status()["cluster_version"]
 
 
 class Upgrade:

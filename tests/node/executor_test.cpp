@@ -1,4 +1,4 @@
-// Uses of release aa8bf2e's interface that its examples do not have.
+// Tests a node that runs on an executor of its program.
 #include <boost/asio/io_context.hpp>
 #include <boost/asio/strand.hpp>
 #include <boost/asio/thread_pool.hpp>
@@ -9,7 +9,7 @@
 #include <future>
 #include <libraft/raft.hpp>
 
-namespace {
+namespace executor_test {
 
 namespace asio = boost::asio;
 using namespace std::chrono_literals;
@@ -44,20 +44,17 @@ struct OneNode {
   raft::Bytes propose() const { return group->async_propose("", asio::use_future).get().reply; }
   void stop() const { node->async_stop(5s, asio::use_future).get(); }
 
-  std::string folder = std::filesystem::temp_directory_path() / "libraft-compat-XXXXXX";
+  std::string folder = std::filesystem::temp_directory_path() / "libraft-executor-XXXXXX";
   asio::thread_pool pool{2};
   Witness witness;
   std::unique_ptr<raft::Node> node;
   raft::Group* group = nullptr;
 };
 
-}  // namespace
-
 TEST_CASE_METHOD(OneNode, "a node runs on a thread pool, which ends when it has stopped",
-                 "[compat]") {
+                 "[node][executor]") {
   start_on(pool.get_executor());
   CHECK(propose() == "here");
-  CHECK_FALSE(group->status().storage_full);
   stop();
   pool.join();
   const std::string stopped = make_error_code(raft::Errc::stopped).message();
@@ -65,7 +62,7 @@ TEST_CASE_METHOD(OneNode, "a node runs on a thread pool, which ends when it has 
 }
 
 TEST_CASE_METHOD(OneNode, "a read with a callback is refused after the pool has ended",
-                 "[compat]") {
+                 "[node][executor]") {
   start_on(pool.get_executor());
   stop();
   pool.join();
@@ -78,7 +75,8 @@ TEST_CASE_METHOD(OneNode, "a read with a callback is refused after the pool has 
   CHECK(error.get() == raft::Errc::stopped);
 }
 
-TEST_CASE_METHOD(OneNode, "a node that has stopped counts as no work of its executor", "[compat]") {
+TEST_CASE_METHOD(OneNode, "a node that has stopped counts as no work of its executor",
+                 "[node][executor]") {
   node =
       raft::Node::open(asio::prefer(pool.get_executor(), asio::execution::outstanding_work.tracked),
                        {.id = {1}, .data_dir = folder, .listen = "127.0.0.1:0"})
@@ -88,13 +86,14 @@ TEST_CASE_METHOD(OneNode, "a node that has stopped counts as no work of its exec
 }
 
 // On a thread of its own it would race with the program's other handlers on that strand.
-TEST_CASE_METHOD(OneNode, "a node runs on the strand that it is given", "[compat]") {
+TEST_CASE_METHOD(OneNode, "a node runs on the strand that it is given", "[node][executor]") {
   start_on(asio::make_strand(pool));
   CHECK(propose() == "here");
   stop();
 }
 
-TEST_CASE_METHOD(OneNode, "a node on a pool may be destroyed without stopping it", "[compat]") {
+TEST_CASE_METHOD(OneNode, "a node on a pool may be destroyed without stopping it",
+                 "[node][executor]") {
   start_on(pool.get_executor());
   CHECK(propose() == "here");
   pool.stop();
@@ -103,18 +102,8 @@ TEST_CASE_METHOD(OneNode, "a node on a pool may be destroyed without stopping it
   CHECK(raft::inspect(folder, raft::MachineKind::is_volatile).value().findings.empty());
 }
 
-TEST_CASE("a node refuses an empty executor", "[compat]") {
+TEST_CASE("a node refuses an empty executor", "[node][executor]") {
   CHECK(raft::Node::open(raft::Node::Executor(), {}).code() == raft::Errc::invalid_argument);
 }
 
-TEST_CASE("positional initialisers mean what they meant", "[compat]") {
-  const raft::Member in_full{{4}, {1, 2}, "a:1", raft::Role::learner, true, "x"};
-  CHECK(in_full.attributes == "x");
-  const raft::Member without_instance{{4}, {}, "a:1"};
-  CHECK(without_instance.address == "a:1");
-  CHECK(raft::Member{raft::NodeId{4}}.id == raft::NodeId{4});
-  const raft::ProposeOptions options{{"c", 1}, 1s};
-  CHECK(options.session.client == "c");
-  CHECK(options.deadline == 1s);
-  CHECK(static_cast<int>(raft::Errc::machine_failed) == 20);
-}
+}  // namespace executor_test
