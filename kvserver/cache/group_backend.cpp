@@ -28,11 +28,11 @@ constexpr auto as_results = asio::as_tuple(asio::deferred);
 constexpr Attempt a_read{.is_write = false};
 
 // An error from outside libraft, such as a cancellation, becomes `unknown_outcome`.
-raft::Result<void> result_of(error_code error, std::string why = {}) {
+raft::Result<void> result_of(error_code error) {
   if (!error) return {};
   const bool is_known = error.category() == raft::raft_category();
   const auto code = is_known ? static_cast<raft::Errc>(error.value()) : raft::Errc::unknown_outcome;
-  return raft::Error{code, std::move(why)};
+  return raft::Error{code, {}};
 }
 
 }  // namespace
@@ -201,21 +201,17 @@ asio::awaitable<void> GroupBackend::rewrite_files() {
 }
 
 Backend::Task<> GroupBackend::add_member(raft::Member member) {
-  std::string why;
-  const auto [error] = co_await group_->async_add_member(std::move(member), why, as_results);
-  co_return result_of(error, std::move(why));
+  co_return co_await group_->async_add_member(std::move(member),
+                                              raft::as_result(asio::use_awaitable));
 }
 
 Backend::Task<> GroupBackend::change_membership(raft::MembershipChange change) {
-  std::string why;
-  const auto [error] = co_await group_->async_change_membership(std::move(change), why, as_results);
-  co_return result_of(error, std::move(why));
+  co_return co_await group_->async_change_membership(std::move(change),
+                                                     raft::as_result(asio::use_awaitable));
 }
 
 Backend::Task<> GroupBackend::transfer_leadership(raft::NodeId to) {
-  std::string why;
-  const auto [error] = co_await group_->async_transfer_leadership(to, why, as_results);
-  co_return result_of(error, std::move(why));
+  co_return co_await group_->async_transfer_leadership(to, raft::as_result(asio::use_awaitable));
 }
 
 Backend::Task<> GroupBackend::compare() {

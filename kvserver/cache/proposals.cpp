@@ -31,7 +31,7 @@ Backend::Task<bool> Cache::keeps_former_name(Access& access, const Shape& shape)
   const auto is_raised = [this] {
     return has(backend_.status().version.machine, Feature::renamed_sessions);
   };
-  if (!is_raised() && !(shape.frees_space && backend_.status().storage_full)) {
+  if (!is_raised() && !(shape.frees_space && backend_.status().shortage)) {
     co_await backend_.read(raft::ReadLevel::linearizable, access.time_left(), {});
   }
   if (!is_raised()) co_return true;

@@ -154,7 +154,7 @@ Cache::Awaitable<Replies> Cache::propose(Access& access, Bytes command, Shape sh
   // This node may not have seen the cluster upgrade that enables fingerprints (request hashes).
   // Catch up with the leader and check the cluster version again. Skip this step if the disk is
   // full: the node then cannot catch up, but must still forward writes.
-  if (shape.fingerprint && !shape.sends_fingerprint && !backend_.status().storage_full) {
+  if (shape.fingerprint && !shape.sends_fingerprint && !backend_.status().shortage) {
     co_await backend_.read(raft::ReadLevel::linearizable, access.time_left(), {});
     shape.sends_fingerprint = cluster_has(Feature::fingerprints);
     if (shape.sends_fingerprint) command = shape.encode(decode_command(command).value());

@@ -112,7 +112,7 @@ TEST_CASE("a node that has yet to hear of version 2 sends a fingerprint", "[http
 
 TEST_CASE("a node without space forwards a write of version 1 at once", "[http][once][version]") {
   Remembering f(1);
-  f.backend.state.storage_full = true;
+  f.backend.state.shortage = raft::Error{raft::Errc::storage_full, "no space"};
   CHECK(f.send({Method::delete_, "/v1/kv/a"}).status == 204);
   CHECK(f.backend.barriers == 0);
 }
