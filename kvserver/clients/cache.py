@@ -25,8 +25,8 @@ import uuid
 import weakref
 from dataclasses import dataclass
 from datetime import timedelta
-from typing import (IO, Any, Awaitable, Callable, Generator, Generic, Iterable, Iterator, List,
-                    Mapping, NamedTuple, Sequence, TypeVar, Union, cast)
+from typing import (IO, Any, Awaitable, Callable, Generator, Iterable, Iterator, List, Mapping,
+                    NamedTuple, Sequence, TypeVar, Union, cast)
 from urllib.parse import SplitResult, quote, urlencode, urlsplit
 
 ANSWERS = (404, 410, 412)  # The caller handles these like a success.
@@ -38,7 +38,6 @@ _QUERY_KEYS_MAX = 127  # A query has up to 128 parameters, and one of them is th
 _QUERY_BYTES_MAX = 7000  # Proxies commonly refuse a request line above 8 KiB.
 _SHORT_BODY_MAX = 64 * 1024  # A larger body may need longer than a short attempt lasts.
 _SLOW_SECONDS = 60  # After a slow attempt, all attempts get the full timeout for this long.
-_CONNECT_TIMEOUT = 3  # The default of Cache.connect.
 _X509_V_FLAG_PARTIAL_CHAIN = 0x80000  # The module ssl names it only from Python 3.10 on.
 _PLAIN_PATH = re.compile(r"[\w.~/:-]*", re.ASCII)  # Of these, `quote` changes only the colon.
 _UNRESERVED = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789_.~-"
@@ -357,13 +356,6 @@ class _CheckedResponse(http.client.HTTPResponse):
             raise http.client.IncompleteRead(b"")
 
 
-def _get_response(connection: http.client.HTTPConnection) -> http.client.HTTPResponse:
-    """Checks the reply's head, unless an override of `connect` has its own response class."""
-    if getattr(connection, "response_class", None) is http.client.HTTPResponse:
-        connection.response_class = _CheckedResponse
-    return connection.getresponse()
-
-
 def _skip_interim(response: http.client.HTTPResponse) -> None:
     """Reads on to the final reply. Of the 1xx that a proxy may send, http.client skips only 100."""
     while response.status < 200:
@@ -393,15 +385,11 @@ class _Limits(NamedTuple):
     answering: float  # and afterwards.
 
     def open(self, connection: http.client.HTTPConnection) -> None:
-        """Connects if need be. A timeout that an override of `connect` has chosen stays."""
-        is_ours = connection.timeout == _CONNECT_TIMEOUT
+        """Connects if need be."""
         if connection.sock is None:
-            try:
-                connection.timeout = self.connecting if is_ours else connection.timeout
-                connection.connect()
-            finally:
-                connection.timeout = _CONNECT_TIMEOUT if is_ours else connection.timeout
-        if is_ours and connection.sock and connection.sock.gettimeout() != self.answering:
+            connection.timeout, connection.response_class = self.connecting, _CheckedResponse
+            connection.connect()
+        if connection.sock.gettimeout() != self.answering:
             connection.sock.settimeout(self.answering)
 
 
@@ -489,8 +477,6 @@ class _Session:
     def __init__(self, pool: _Pool) -> None:
         self.pool = pool
         self.connection: http.client.HTTPConnection | None = None
-        # Equals `connection`, unless an override of `connect` made it and may send in its own way.
-        self.own_connection: http.client.HTTPConnection | None = None
         self.node = ""  # Where the last attempt went.
         self.limits = _USUAL_LIMITS  # Of the present attempt.
         self.is_connecting = False  # While true, the present attempt has sent nothing.
@@ -597,28 +583,10 @@ class _Pool:
                 self.idle.pop().disconnect()
 
 
-class _OfSession(Generic[T]):
-    """An attribute of a Cache that is kept in the session which the caller uses."""
-
-    def __set_name__(self, owner: type, name: str) -> None:
-        self.name = name
-
-    def __get__(self, cache: Cache | None, owner: type) -> T:
-        return cast(T, self if cache is None else getattr(cache._pool().current(), self.name))
-
-    def __set__(self, cache: Cache, value: T) -> None:
-        setattr(cache._pool().current(), self.name, value)
-
-
 class Cache:
     """Each node is a URL or HOST:PORT. What is not given is read from the KV_ variables."""
 
     headers: dict[str, str] = {}
-    connection: _OfSession[http.client.HTTPConnection | None] = _OfSession()
-    sequence: _OfSession[int] = _OfSession()
-    name_expires: _OfSession[float] = _OfSession()
-    name: _OfSession[str] = _OfSession()
-    _attempt_timeout: float = 2  # For a Cache that an earlier release has pickled.
     _file_token = ""  # What the token file held when it was last read.
     _fails_fast = False  # Whether calls obey the circuit breaker, as those of an adapter do.
 
@@ -766,7 +734,6 @@ class Cache:
             if response.status == 200:
                 return response.value
             try:
-                # Earlier releases take the lock by increasing it to 1, so they find it taken.
                 response = self.send("PUT", "kv/" + lock, "1", cas=0, ttl=30)
             except RequestFailed as error:
                 if error.status != 403 or lock == key + ".fill-lock":
@@ -784,7 +751,8 @@ class Cache:
                 value = self._set_if_absent(key, as_bytes(compute()), ttl)
             return value
         finally:
-            self._release_fill_lock(lock, taken_at)
+            with contextlib.suppress(CacheError):  # The lock then expires.
+                self.send("DELETE", "kv/" + lock, cas=taken_at)
 
     def send(self, method: str, path: str, body: Value = b"", **parameters: object) -> Response:
         """Returns the response, with its body in `value`, or raises RequestFailed."""
@@ -839,16 +807,12 @@ class Cache:
         node = session.node = session.node or self.nodes[0]
         session.is_connecting = True
         session.disconnect_if_closed()
-        if not (connection := session.connection):
-            connection = session.connection = self.connect(node)
-            is_overridden = getattr(self.connect, "__func__", None) is not _OWN_CONNECT
-            session.own_connection = None if is_overridden else connection
+        connection = session.connection = session.connection or self.connect(node)
         session.may_be_stale = connection.sock is not None
         session.limits.open(connection)
         session.is_connecting = False
-        url, head = self._url(node), None
-        if connection is session.own_connection and type(body) is bytes:
-            head = _usual_head(method, url, target, len(body), headers)
+        url = self._url(node)
+        head = _usual_head(method, url, target, len(body), headers)
         try:
             if head:
                 connection.sock.sendall(head + body)
@@ -860,7 +824,7 @@ class Cache:
                 response: http.client.HTTPResponse = _CheckedResponse(replay, method=method)
             else:
                 connection.request(method, url.path + target, body or None, headers)
-                response = _get_response(connection)
+                response = connection.getresponse()
             with contextlib.closing(response):
                 if head:
                     response.begin()
@@ -874,11 +838,11 @@ class Cache:
             connection.close()
         return Response(response.status, response.headers, value)
 
-    def connect(self, node: str, timeout: float = _CONNECT_TIMEOUT) -> http.client.HTTPConnection:
+    def connect(self, node: str) -> http.client.HTTPConnection:
         url = self._url(node)
         if url.scheme == "https":
-            return http.client.HTTPSConnection(url.netloc, timeout=timeout, context=self._tls())
-        return http.client.HTTPConnection(url.netloc, timeout=timeout)
+            return http.client.HTTPSConnection(url.netloc, context=self._tls())
+        return http.client.HTTPConnection(url.netloc)
 
     def next_idempotency_key(self) -> str:
         """Reuses a client name until it is idle for a minute, since each costs server memory."""
@@ -935,17 +899,6 @@ class Cache:
             self._check(response)
             return value
         return value if newer is None else newer
-
-    def _release_fill_lock(self, lock: str, taken_at: int) -> None:
-        """Deletes the lock unless another client has it by now. If that fails, the lock expires."""
-        index = taken_at
-        with contextlib.suppress(CacheError):
-            while self.send("DELETE", "kv/" + lock, cas=index).status == 412:
-                # A waiting client of an earlier release increases the lock, which stays ours.
-                response = self.send("GET", "kv/" + lock)
-                if response.headers.get("X-KV-Create-Index") != str(taken_at):
-                    return
-                index = _change_index(response)
 
     def _plan(self, method: str, path: str, query: Mapping[str, object],
               headers: Mapping[str, str], size: int) -> _Call:
@@ -1099,7 +1052,7 @@ class Cache:
         return {"Authorization": bearer, **self.headers}
 
 
-_OWN_CONNECT, _OWN_GET, _OWN_SEND, _OWN_SET = Cache.connect, Cache.get, Cache.send, Cache.set
+_OWN_GET, _OWN_SEND, _OWN_SET = Cache.get, Cache.send, Cache.set
 
 
 class _Stream:
@@ -1116,7 +1069,7 @@ class _Stream:
             self.connection.request("GET", f"{cache._url(node).path}/v1/watch?{query}",
                                     headers=cache._request_headers())
             self.socket = self.connection.sock
-            self.lines = _get_response(self.connection)
+            self.lines = self.connection.getresponse()
             _skip_interim(self.lines)
             refusal = b"" if self.lines.status == 200 else self.lines.read()
         except BaseException:

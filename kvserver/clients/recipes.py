@@ -214,9 +214,6 @@ class NearCache:
         self._reads: dict[object, str] = {}  # Reads in flight whose key has not changed meanwhile.
         self._is_refused = False  # While the cluster refuses the watch, no value is kept.
         self.values_lock = threading.Lock()
-        # Programs written for earlier releases use these two.
-        self.cache_lock = threading.Lock()
-        self.reading: str | None = None
         self.last_id = ""  # Where the watch resumes.
         threading.Thread(target=self.watch, args=(self.prefix,), daemon=True).start()
         self.pid = os.getpid()

@@ -227,10 +227,10 @@ class Settings(Case):
 
     def test_all_backends_and_requests_share_a_connection(self):
         cache.get("a")
-        connection = cache.client.connection
+        connection = cache.client._pool().current().connection
         cache.close()
         self.assertIsNotNone(connection.sock)
-        self.assertIs(backend().client.connection, connection)
+        self.assertIs(backend().client._pool().current().connection, connection)
 
 
 class NoRoom(Case):

@@ -20,9 +20,9 @@ def lock_of(client: Client) -> bytes:
     return b"fill/" + client.prefix + b"page"
 
 
-def lock_as_earlier_releases(client: Client) -> bytes:
-    """They hold the lock if the sum is 1."""
-    return client.direct("POST", path_of(lock_of(client)) + "?op=incr&ttl=3600").body
+def take_lock(client: Client) -> int:
+    """Acts as another client, and returns the status."""
+    return client.direct("PUT", path_of(lock_of(client)) + "?cas=0&ttl=3600", b"1").status
 
 
 def fill_while(client: Client, meanwhile: Callable[[], object]) -> list[bytes]:
@@ -57,10 +57,10 @@ def filling_spares_a_newer_value(client: Client) -> None:
 
 
 @needs("fill")
-def filling_excludes_earlier_releases(client: Client) -> None:
-    sums = []
-    same(fill_while(client, lambda: sums.append(lock_as_earlier_releases(client))), [b"computed"])
-    same(sums, [b"2"])
+def filling_excludes_other_clients(client: Client) -> None:
+    statuses = []
+    same(fill_while(client, lambda: statuses.append(take_lock(client))), [b"computed"])
+    same(statuses, [412])
     same(client.direct("GET", path_of(lock_of(client))).status, 404)
 
 
@@ -68,7 +68,7 @@ def filling_excludes_earlier_releases(client: Client) -> None:
 def filling_spares_the_lock_of_the_next_holder(client: Client) -> None:
     def expire_and_take() -> None:
         client.direct("DELETE", path_of(lock_of(client)))
-        lock_as_earlier_releases(client)
+        take_lock(client)
 
     same(fill_while(client, expire_and_take), [b"computed"])
     same(client.direct("GET", path_of(lock_of(client))).body, b"1")
@@ -77,7 +77,7 @@ def filling_spares_the_lock_of_the_next_holder(client: Client) -> None:
 @needs("fill")
 def a_waiting_caller_follows_the_lock(client: Client) -> None:
     """A holder whose computation fails changes only the lock, and not the value's key."""
-    same(lock_as_earlier_releases(client), b"1")
+    same(take_lock(client), 201)
     with Front(client.node) as front, ThreadPoolExecutor(1) as pool:
         client.open(front.url)
         answer = pool.submit(client, "fill", b"page", b"second")
@@ -103,6 +103,6 @@ def filling_works_with_a_token_for_one_prefix(client: Client) -> None:
 
 
 CASES: list[Case] = [
-    a_value_is_filled_once, filling_spares_a_newer_value, filling_excludes_earlier_releases,
+    a_value_is_filled_once, filling_spares_a_newer_value, filling_excludes_other_clients,
     filling_spares_the_lock_of_the_next_holder, a_waiting_caller_follows_the_lock,
     filling_works_with_a_token_for_one_prefix]

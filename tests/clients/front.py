@@ -14,6 +14,8 @@ from rig.checks import BROKEN_CONNECTION, PATIENCE
 from rig.node import Node
 from rig.ports import HOST, take_ports
 
+IMPOSSIBLE_INDEX = b"9007199254740991"  # The condition of the write that opens a client's name.
+
 
 class Exchange(http.server.BaseHTTPRequestHandler):
     """One request. The connection closes after it, unless `answer` keeps it open."""
@@ -23,12 +25,16 @@ class Exchange(http.server.BaseHTTPRequestHandler):
     def do_GET(self) -> None:
         self.body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
         self.close_connection = True
-        self.server.requests.append(copy.copy(self))  # The next request reuses this object.
+        self.is_opening = IMPOSSIBLE_INDEX in self.path.encode() + self.body
+        seen = self.server.openings if self.is_opening else self.server.requests
+        seen.append(copy.copy(self))  # The next request reuses this object.
         with contextlib.suppress(*BROKEN_CONNECTION), contextlib.ExitStack() as self.cleanup:
-            if self.path.startswith(self.server.path + "/"):
-                self.server.serve(self)
-            else:
+            if not self.path.startswith(self.server.path + "/"):
                 self.refuse(404, "not_found", "no")
+            elif self.is_opening and not self.server.serves_openings:
+                self.relay()
+            else:
+                self.server.serve(self)
 
     do_HEAD = do_PUT = do_POST = do_DELETE = do_GET
 
@@ -73,19 +79,26 @@ class Exchange(http.server.BaseHTTPRequestHandler):
     def refuse(self, status: int, code: str, applied: str) -> None:
         body = json.dumps({"status": status, "code": code, "detail": "made up",
                            "applied": applied}).encode()
-        self.begin(status, {"Content-Length": str(len(body)), "X-KV-Applied": applied})
+        self.begin(status, {"Content-Length": str(len(body)), "X-KV-Applied": applied,
+                            "X-Raft-Node": "1"})
         self.wfile.write(body)
 
 
 class Front(http.server.ThreadingHTTPServer):
-    """With `tls` it can demand a client certificate, which kvserver itself never does."""
+    """With `tls` it can demand a client certificate, which kvserver itself never does.
+
+    A request that opens a client's name goes to the node, unless `serves_openings` is set.
+    """
     request_queue_size = 512
 
     def __init__(self, node: Node, serve: Callable[[Exchange], object] = Exchange.relay,
-                 path: str = "", tls: ssl.SSLContext | None = None) -> None:
+                 path: str = "", tls: ssl.SSLContext | None = None,
+                 serves_openings: bool = False) -> None:
         super().__init__((HOST, take_ports(1)[0]), Exchange)
         self.node, self.serve, self.path = node, serve, path
+        self.serves_openings = serves_openings
         self.requests: list[Exchange] = []
+        self.openings: list[Exchange] = []
         self.url = f"{'https' if tls else 'http'}://{HOST}:{self.server_address[1]}{path}"
         if tls:
             self.socket = tls.wrap_socket(self.socket, True, do_handshake_on_connect=False)

@@ -97,7 +97,7 @@ def an_inherited_near_cache_sees_changes(node):
         return eventually(lambda: near.get("near/key") == value)
 
     expect(follows(b"1"), "the parent keeps an old value")
-    with near.cache_lock, near.values_lock:  # As if other threads held them during the fork.
+    with near.values_lock:  # As if another thread held it during the fork.
         result = in_child(lambda: follows(b"2") and follows(b"3") and follows(b"4"))
     expect(result(), "the child keeps an old value")
     expect(follows(b"5"), "the parent keeps an old value after the fork")
@@ -119,12 +119,13 @@ def python_stores_a_value_rightly_or_refuses_it(node):
 def threads_share_a_cache(node: Node) -> None:
     with Cache(node.http, patience=PATIENCE) as cache, ThreadPoolExecutor(8) as pool:
         same(sorted(pool.map(cache.incr, ["threads"] * 400)), list(range(1, 401)))
-        connection = cache.connection
+        connection = cache._pool().current().connection
     same(connection.sock, None)
     same(cache.incr("threads"), 401)
     for twin in (copy.copy(cache), pickle.loads(pickle.dumps(cache))):
         expect(twin.incr("threads") + 1 == cache.incr("threads"), "a copy repeats a write")
-        expect(twin.name != cache.name, "a copy has the name of its original")
+        expect(twin._pool().current().name != cache._pool().current().name,
+               "a copy has the name of its original")
 
 
 def another_thread_closes_a_watch(node: Node) -> None:
@@ -499,18 +500,6 @@ def usual_replies_need_no_parser_and_a_late_one_is_dropped(node: Node) -> None:
     same(cache.attempt("GET", "/v1/kv/usual:key", b"", {}).status, 404)
 
 
-def an_override_of_connect_keeps_its_effect(node: Node) -> None:
-    class Patient(Cache):
-        def connect(self, node, timeout=PATIENCE):
-            connection = super().connect(node, timeout)
-            connection.request = mock.Mock(wraps=connection.request)
-            return connection
-
-    cache = Patient(node.http, patience=PATIENCE)
-    same(cache.get("absent"), None)
-    same((cache.connection.sock.gettimeout(), cache.connection.request.called), (PATIENCE, True))
-
-
 def fill_once_stores_through_an_override_of_set(node: Node) -> None:
     class Tenant(Cache):
         def get(self, key):
@@ -634,7 +623,6 @@ CASES = [
     unusual_replies_are_read_rightly,
     a_cut_head_fails_each_kind_of_request_and_closes_its_response,
     usual_replies_need_no_parser_and_a_late_one_is_dropped,
-    an_override_of_connect_keeps_its_effect,
     fill_once_stores_through_an_override_of_set,
     a_fork_may_happen_while_a_thread_reads_headers,
     many_long_polls_keep_their_connections,
