@@ -51,7 +51,7 @@ raft_test_program(system_test
 add_dependencies(system_test kvserver)
 add_dependencies(raft_tests raft-sim kvctl libraft_sim)  # The documents run and pack them.
 
-add_executable(three_nodes EXCLUDE_FROM_ALL ../compat/examples/c412ef1/three_nodes.cpp)
+add_executable(three_nodes EXCLUDE_FROM_ALL three_nodes.cpp)
 target_link_libraries(three_nodes PRIVATE libraft::raft libraft_flags)
 target_compile_options(three_nodes PRIVATE ${test_options})
 add_dependencies(raft_tests three_nodes)

@@ -61,8 +61,7 @@ TEST_CASE("no test sleeps outside tests/system and tests/bench", "[tidy][text]")
   auto files = with_extension(files_below("tests"), {".cpp", ".hpp"});
   std::erase_if(files, [](const fs::path& file) {
     return is_below(file, "tests/system") || is_below(file, "tests/bench") ||
-           file == "tests/support/wait_until.hpp" ||
-           is_below(file, "tests/compat/examples");  // Copies of programs that are no tests.
+           file == "tests/support/wait_until.hpp";
   });
   expect_nowhere(files,
                  {"sleep"
