@@ -58,13 +58,14 @@ RIGHTS = [
     (READER, "DELETE /v1/kv/ci/job", 403),
     ("unknown".ljust(32, "0"), "GET /v1/kv/ci/job", 401),
 ]
+HOURS = 90 * 8760  # A ttl that no test outlasts, also if the log's clock follows the date.
 MAX_DATA = 48 << 10
 KEY_OVERHEAD = 128  # A key with a ttl counts this and its own length twice.
 COST = 1024  # Of each evictable key, against MAX_DATA.
 # A release's stored clusters of kvserver take 80 ports from this one on.
 FIRST_PORTS = {"8814f5e": 24700, "c03c8b7": 24780, "8d9fa19": 24700, "c28e5aa": 24780,
                "c80228f": 24700, "42ea69a": 24780, "9a52b7e": 24700, "9ecf749": 24780,
-               "78ad507": 24700}
+               "78ad507": 24700, "19022d5": 24780}
 
 
 def text(data):
@@ -143,9 +144,9 @@ class Writer:
             )
         if not is_cache:
             return
-        self.put(p + b"expiring", b"later", "?ttl=8760h")
+        self.put(p + b"expiring", b"later", f"?ttl={HOURS}h")
         self.put(p + b"touched", b"stays"), self.ask(
-            "POST", path_of(p + b"touched") + "?op=touch&ttl=8760h"
+            "POST", path_of(p + b"touched") + f"?op=touch&ttl={HOURS}h"
         )
         self.items[p + b"touched"]["expires"] = True
         for total in (b"7", b"14"):
@@ -218,8 +219,9 @@ class Writer:
     def fingerprints(self):
         """Each part of a request that enters its fingerprint, and each form of a key."""
         uuid = "0b7f6a52-3c1d-4e89-a0f4-5d2c9e817b63"
-        self.note(b"job", b"1", self.remembered(uuid, "PUT", b"job", b"1", "cas=0&ttl=8760h"), True)
-        self.remembered('"order:4711"', "POST", b"job", query="op=touch&ttl=8000h")
+        index = self.remembered(uuid, "PUT", b"job", b"1", f"cas=0&ttl={HOURS}h")
+        self.note(b"job", b"1", index, True)
+        self.remembered('"order:4711"', "POST", b"job", query=f"op=touch&ttl={HOURS - 760}h")
         self.note(b"sum", b"5", self.remembered("adder:1", "POST", b"sum", query="op=incr&by=5"))
         operations = [
             {"op": "put", "key": "pair", "value": "2"},
@@ -244,7 +246,7 @@ class Writer:
         for name in names:
             key = b"order/" + name.encode()
             value = bytes(COST - 2 * (KEY_OVERHEAD + len(key)))
-            self.put(key, value, f"?ttl={8760 - len(self.items)}h")
+            self.put(key, value, f"?ttl={HOURS - len(self.items)}h")
 
     def put_permanent(self, key, cost):
         self.put(key, bytes(cost - KEY_OVERHEAD - len(key)))
@@ -398,7 +400,8 @@ def write_eviction_order(writer, early, raise_version):
     used, unused = ["touched", "read", "rewritten"], [f"new-{n}" for n in (3, 1, 4, 2, 6, 5, 8, 7)]
     writer.put_evictable([*reversed(used), *unused[:2]])
     raise_version()
-    for request in ("POST /v1/kv/order/touched?op=touch&ttl=7000h", "GET /v1/kv/order/read"):
+    touch = f"POST /v1/kv/order/touched?op=touch&ttl={HOURS - 1760}h"
+    for request in (touch, "GET /v1/kv/order/read"):
         index = int(writer.ask(*request.split()).headers["X-Raft-Index"])
         wait_for([writer.node], lambda: writer.node.status()["commit"] > index, "a read mark", 20)
     writer.put_evictable(["rewritten", *unused[2:]])
@@ -412,7 +415,7 @@ def write_eviction_order(writer, early, raise_version):
 
 
 def make_cache(binary, release, store, port, out):
-    name, limit = f"{store}-cache", f"--max-data={MAX_DATA}"
+    name, limit = f"{store}-cache", f"--max-data={MAX_DATA}B"
     if not (out / "tokens").exists():
         (out / "tokens").write_text(TOKENS)
     with scratch() as folder:
@@ -510,7 +513,7 @@ def overfill(writer, value):
 
 
 def make_full(binary, release, store, port, out):
-    name, limit, value = f"{store}-full", f"--max-data={MAX_DATA}", b"v" * 256
+    name, limit, value = f"{store}-full", f"--max-data={MAX_DATA}B", b"v" * 256
     with scratch() as folder:
         node = Node(binary, folder, 1, port)
         writer = Writer(node)

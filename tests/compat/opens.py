@@ -1,10 +1,11 @@
 #!/usr/bin/env -S python3 -B
 """opens.py KVSERVER RELEASE: does this binary open, whole, what that release has stored?
 
-Each fixture of the release is unpacked to a temporary folder and its nodes are started. Every node
-must show exactly the expected keys, values, ETags and versions, remember the sessions, and take one
-more write. Tokens, an eviction order, a split, a refused write and the synced end of a log, where
-the fixture has them, must act as the writer expects.
+Each fixture of the release is unpacked to a temporary folder and its nodes are started. Once the
+cluster version has risen, every node must show exactly the expected keys, values, ETags and
+versions, remember the sessions, and take one more write. Tokens, an eviction order, a split, a
+refused write and the synced end of a log, where the fixture has them, must act as the writer
+expects.
 Each backup is restored into the other store than it came from and checked likewise.
 The nodes' ports are part of the stored membership, so they are fixed; README.md lists them.
 
@@ -15,6 +16,7 @@ import concurrent.futures
 import hashlib
 import json
 import os
+import re
 import signal
 import sys
 import tempfile
@@ -158,8 +160,14 @@ def settle_split(nodes, flags, key, values, copies, trusted):
     wait_for(nodes, lambda: all(map(has_healed, nodes)), "the wrong nodes heal", 120)
 
 
+def is_raised(node):
+    status = node.status()
+    return status["cluster_version"] == status["max_version"]
+
+
 def check(nodes, expected):
     wait_ready(nodes)
+    wait_for(nodes, lambda: all(map(is_raised, nodes)), "the cluster version rises", 120)
     if "eviction" in expected:
         check_eviction(nodes[0], **expected["eviction"])
     for right in expected.get("rights", []):
@@ -201,7 +209,8 @@ def run(binary, top, expected, is_backup):
         nodes, flags = [
             Node(binary, folder, n["id"], n["http_port"]) for n in expected["nodes"]
         ], []
-    flags += expected.get("flags", [])
+    # Earlier releases took a small size without a unit.
+    flags += [re.sub(r"^--max-data=\d+$", r"\g<0>B", flag) for flag in expected.get("flags", [])]
     if "token_file" in expected:
         flags.append(nodes[0].use_tokens(FIXTURES / expected["release"] / expected["token_file"]))
     try:
