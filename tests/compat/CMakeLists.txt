@@ -69,6 +69,14 @@ foreach(release 9ee54bd 8814f5e c03c8b7 8d9fa19 c28e5aa)
     opens_library.py $<TARGET_FILE:groups_user> ${release} marks ${samples_tier})
 endforeach()
 
+compat_test(breaks own breaks.py QUICK)
+# tests/package installs the library.
+if(package IN_LIST folders)
+  compat_test(programs.library own
+    library_programs.py ${CMAKE_CURRENT_BINARY_DIR}/../package/prefix ${CMAKE_CXX_COMPILER})
+  set_property(TEST ${test_prefix}compat.programs.library PROPERTY FIXTURES_REQUIRED installed)
+endif()
+
 # A sanitizer's runtime does not go with a preloaded library.
 if(NOT LIBRAFT_SANITIZE)
   add_library(fault_shim MODULE EXCLUDE_FROM_ALL fault_shim.cpp)
@@ -84,11 +92,11 @@ endif()
 add_dependencies(compat_programs kvserver)
 set(server $<TARGET_FILE:kvserver>)
 
-foreach(release ${releases} c80228f 42ea69a 9a52b7e 9ecf749 78ad507)
+foreach(release ${releases} c80228f 42ea69a 9a52b7e 9ecf749 78ad507 19022d5)
   compat_test(opens.${release} stored.${ports_${release}} opens.py QUICK ${server} ${release})
 endforeach()
 # One check starts a stored node.
-compat_test(surface stored.b8cf9d4 surface.py ${server} 19022d5)
+compat_test(surface stored.b8cf9d4 surface.py ${server})
 compat_test(kvctl own kvctl_surface.py ${server} $<TARGET_FILE:kvctl>)
 
 set(clients ${PROJECT_SOURCE_DIR}/kvserver/clients)
@@ -111,6 +119,8 @@ set(last ${CMAKE_CURRENT_BINARY_DIR}/${last_release})
 raft_register(compat.build
   COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/build_release ${last_release} ${last}
   PROPERTIES FIXTURES_SETUP last_release PROCESSORS 2 TIMEOUT 2400)
+compat_test(programs.clients own
+  client_programs.py ${server} $<TARGET_FILE:kvctl> ${CMAKE_CXX_COMPILER})
 foreach(script rolling mixed)
   foreach(store memory rocksdb)
     compat_test(${script}.${store} own ${script}.py ${server} ${last}/kvserver ${store})

@@ -13,7 +13,7 @@ import shutil
 import subprocess
 import sys
 
-from installed import NPM_INSTALL, PIP_INSTALL, PYTHON, run_lines, start_node
+from installed import NPM_INSTALL, PIP_INSTALL, PYTHON, run_lines, start_node, variables_for
 from releases import FIXTURES
 from rig.checks import expect, skip
 from rig.node import path_of
@@ -48,7 +48,7 @@ def clear(node):
 
 def write(node, folder, program):
     clear(node)
-    run_lines(node, folder, [f"{program} write"])
+    run_lines(folder, [f"{program} write"], **variables_for(node))
     items = stored(node)
     clear(node)
     return items
@@ -62,7 +62,7 @@ def check(node, folder, program, golden):
         target = path_of(bytes_in(item, "key")) + "?timeout=50s"
         status = node.ask("PUT", target, bytes_in(item, "value")).status
         expect(status == 201, f"a sample is stored with {status}")
-    run_lines(node, folder, [f"{program} read"])
+    run_lines(folder, [f"{program} read"], **variables_for(node))
 
 
 def main(top, binary, clients, release, *freeze):
@@ -71,7 +71,7 @@ def main(top, binary, clients, release, *freeze):
     node = start_node(binary, top)
     folder = shutil.copytree(FIXTURES.with_name("adapter_programs") / release, top / "user")
     shutil.copytree(clients, folder / "package")
-    run_lines(node, folder, [PIP_INSTALL, *NPM_INSTALL])
+    run_lines(folder, [PIP_INSTALL, *NPM_INSTALL])
     for name, program in PROGRAMS.items():
         file = FIXTURES / release / "adapters" / f"{name}.json"
         if freeze and not file.exists():

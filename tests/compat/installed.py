@@ -22,12 +22,17 @@ def start_node(binary, folder):
     return node
 
 
-def run_lines(node, folder, lines):
-    """Runs commands whose KV_ variables lead to the node. Returns the output of the last one."""
-    variables = {k: v for k, v in environment(no_proxy=HOST).items() if not k.startswith("KV_")}
-    variables.update(KV_URLS=node.http, KV_CA=f"{node.folder}/ca.pem", KV_TOKEN=node.token)
+def variables_for(node):
+    return {"KV_URLS": node.http, "KV_CA": f"{node.folder}/ca.pem", "KV_TOKEN": node.token}
+
+
+def run_lines(folder, lines, **more):
+    """Runs commands with only these KV_ variables. Returns the output of the last one."""
+    variables = {name: value for name, value in environment(no_proxy=f"{HOST},localhost").items()
+                 if not name.startswith("KV_")}
     for line in lines:
-        ended = subprocess.run(line, shell=True, cwd=folder, env=variables, text=True,
-                               stdout=subprocess.PIPE, timeout=2 * PATIENCE)
-        expect(ended.returncode == 0, str(ended))
+        ended = subprocess.run(line, shell=True, cwd=folder, env=variables | more, text=True,
+                               capture_output=True, timeout=2 * PATIENCE)
+        expect(ended.returncode == 0,
+               f"{line} exits with {ended.returncode}: {ended.stdout}{ended.stderr}")
     return ended.stdout

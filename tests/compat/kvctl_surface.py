@@ -1,9 +1,8 @@
 #!/usr/bin/env -S python3 -B
-"""kvctl_surface.py KVSERVER KVCTL: does a script for the kvctl of release 78ad507 still work?
+"""kvctl_surface.py KVSERVER KVCTL: does a script for the kvctl of the last release still work?
 
 Uses each command, option, variable and exit code, on two nodes with TLS and tokens. Further JSON
 fields, further lines after a message, and anything on the standard error never fail a check.
-The checks include those of all releases from 8814f5e on.
 """
 import http.server
 import json

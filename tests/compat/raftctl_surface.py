@@ -1,8 +1,8 @@
 #!/usr/bin/env -S python3 -B
-"""raftctl_surface.py RAFTCTL PROGRAM FOLDER: does a script for the raftctl of 78ad507 still work?
+"""raftctl_surface.py RAFTCTL PROGRAM FOLDER: do scripts for the last release's raftctl still work?
 
 PROGRAM is today's operated_program, and FOLDER has both programs of the last release. The script
-uses every command, flag and exit code of 78ad507, with each release's tool on the other's nodes.
+uses every command, flag and exit code of it, with each release's tool on the other's nodes.
 """
 import os
 import re

@@ -1,5 +1,7 @@
-"""The earlier releases, and what they have stored."""
+"""The earlier releases, what they have stored, and the files of the last one."""
 import pathlib
+import re
+import subprocess
 import tarfile
 
 # The releases, the oldest first, and the newest cluster version that each can run.
@@ -9,12 +11,8 @@ VERSIONS = {"aa8bf2e": 0, "c412ef1": 1, "b8cf9d4": 2, "9ee54bd": 3, "8814f5e": 4
 RELEASES = list(VERSIONS)
 LAST = RELEASES[-1]
 LIBRARY_PORTS = dict(zip(RELEASES, (24656, 24661, 24666, 24671, 24680, 24685, 24695, 24685)))
-FIXTURES = pathlib.Path(__file__).resolve().parent / "fixtures"
-
-
-def since(release):
-    """That release and all later ones."""
-    return tuple(RELEASES[RELEASES.index(release):])
+ROOT = pathlib.Path(__file__).resolve().parents[2]
+FIXTURES = ROOT / "tests/compat/fixtures"
 
 
 def library_port(release):
@@ -24,3 +22,19 @@ def library_port(release):
 def unpack(release, name, folder):
     with tarfile.open(FIXTURES / release / f"{name}.tar.xz") as tar:
         tar.extractall(folder, **({"filter": "tar"} if hasattr(tarfile, "tar_filter") else {}))
+
+
+def has_history():
+    return subprocess.run(["git", "cat-file", "-e", LAST + "^{commit}"], cwd=ROOT).returncode == 0
+
+
+def export(folder, *paths):
+    """Writes these files and folders of the last release into the folder."""
+    archive = subprocess.check_output(["git", "archive", LAST, *paths], cwd=ROOT)
+    subprocess.run(["tar", "-x"], input=archive, cwd=folder, check=True)
+
+
+def blocks(page, language):
+    """The code in that language on a page of the last release's manual."""
+    text = subprocess.check_output(["git", "show", f"{LAST}:{page}"], cwd=ROOT, text=True)
+    return re.findall(rf"^```{language}\n(.*?)^```$", text, re.M | re.S)

@@ -2,8 +2,9 @@
 """rolling.py KVSERVER LAST_KVSERVER STORE: upgrades and downgrades three nodes under load.
 
 Clients count, and write keys that expire or are evicted. As behind a load balancer, a node gets no
-new request shortly before it is stopped. No client repeats a request, and none may fail. In the end
-the release must be refused if KVSERVER has raised the cluster version, and else must still work.
+new request shortly before it is stopped. No client repeats a request, and none may fail. Under
+--hold-version, all nodes and a backup go back to the last release. In the end that release must be
+refused, with its data intact, if KVSERVER has raised the cluster version, and else must still work.
 """
 import collections
 import contextlib
@@ -110,7 +111,7 @@ class Rolling:
         self.new, self.old, self.folder = os.path.abspath(new), os.path.abspath(old), folder
         port = take_ports(10)[0]
         *self.nodes, self.spare = nodes_at(old, folder, port, 4)
-        self.restored = Node(old, tempfile.mkdtemp(dir=folder), 5, port + 8)
+        self.port_of_restored = port + 8
         self.flags = [
             f"--store={store}",
             "--election-timeout=2s",
@@ -201,23 +202,33 @@ class Rolling:
             count = self.spare.ask("GET", "/v1/kv/count?timeout=60s").body
             expect(count == b"%d" % len(self.load.sums), f"the joined node has counted {count}")
 
-    def check_backup(self):
-        one, spare = self.nodes[0], self.restored
-        backup = os.path.join(self.folder, "backup")
-        with self.load.without(*self.nodes), open(backup, "wb") as file:
-            file.write(one.ask("GET", "/v1/snapshot").body)
+    def check_hold_is_reported(self):
+        one = self.nodes[0]
+        held = one.ask("GET", "/v1/cluster").json()["members"][0].get("hold_version")
+        expect(held == self.old_version, f"node 1 is said to hold the version {held}")
+        wait_for(self.nodes, lambda: any("version_waits_for" in n.status() for n in self.nodes),
+                 "the leader names the member that holds the version", PATIENCE)
+
+    def check_backup(self, version):
+        """The last release restores a backup of its cluster version, and refuses a newer one."""
+        one = self.nodes[0]
+        spare = Node(self.old, tempfile.mkdtemp(dir=self.folder), 5, self.port_of_restored)
+        backup = spare.folder / "backup"
+        with self.load.without(*self.nodes):
+            backup.write_bytes(one.ask("GET", "/v1/snapshot").body)
             count = one.ask("GET", "/v1/kv/count").body
         restore = [*self.flags, "--bootstrap", f"--restore={backup}"]
-        if self.new_version > self.old_version:
+        if version > self.old_version:
             code = spare.exit_code_of_start(*restore, seconds=PATIENCE)
             # It meets a newer format first, or else the newer version of the cluster.
             said = spare.last_words()
             expect(code != 0 and re.search("newer (version|release)", said), said)
             spare.binary = self.new
         wait_ready([spare.start(*restore)], PATIENCE)
-        version = spare.status()["cluster_version"]
-        expect(version == self.new_version, f"the backup is restored as version {version}")
+        restored = spare.status()["cluster_version"]
+        expect(restored == version, f"the backup is restored as version {restored}")
         expect(spare.ask("GET", "/v1/kv/count").body == count, "the backup has another count")
+        spare.stop(kill=True)
 
     def run(self):
         one, two, three = self.nodes
@@ -232,6 +243,9 @@ class Rolling:
         self.roll((one, new, f"--hold-version={self.old_version}"), (two, new), (three, new))
         self.new_version = two.status()["max_version"]
         expect(self.new_version >= self.old_version, f"max_version is {self.new_version}")
+        if self.new_version > self.old_version:
+            self.check_hold_is_reported()
+        self.check_backup(self.old_version)
         self.roll((three, old), (two, old), (one, old))
 
         # By its priority, each release takes the leadership from the other. One store is enough.
@@ -247,7 +261,7 @@ class Rolling:
         else:
             self.check_way_back_is_open()
         self.expect_same()
-        self.check_backup()
+        self.check_backup(self.new_version)
         print(4 * len(self.load.sums), "requests; expired and evicted:", *removed_keys(one))
 
 

@@ -1,10 +1,9 @@
 #!/usr/bin/env -S python3 -B
-"""surface.py KVSERVER RELEASE: does this binary still offer what that release offered?
+"""surface.py KVSERVER: does this binary still offer what the last release offered?
 
 Checks the release's flags, exit codes, routes, parameters, headers, reply fields and metrics with
-real requests to a small cluster on 127.0.0.1. Additions never fail a check.
-Every check passes with the release's own binary. Prints what is broken, then one last line. Exit
-code 0: all kept. 1: not. 2: not checked.
+real requests to a small cluster on 127.0.0.1. Additions never fail a check. Every check passes with
+the release's own binary. Only the checks that breaks.py lists may fail.
 """
 import base64
 import glob
@@ -13,208 +12,144 @@ import os
 import pathlib
 import re
 import shutil
-import signal
 import socket
 import sys
 import tempfile
 import threading
 import time
 
-from releases import FIXTURES, RELEASES, since, unpack
-from rig.checks import Wrong, expect, wait_for
+from breaks import Trial
+from releases import FIXTURES, unpack
+from rig.checks import expect, wait_for
 from rig.node import Node, bearer, nodes_at, path_of, wait_ready, wait_voters
 from rig.ports import HOST, take_ports
 from rig.process import scratch
-
-# The releases that a check applies to. V1 to V4 are those that run that cluster version.
-OLD = ("aa8bf2e",)
-V1, V2, V3, V4 = map(since, ("c412ef1", "b8cf9d4", "9ee54bd", "8814f5e"))
-ALL = OLD + V1
-SINCE_0_5, SINCE_0_6, SINCE_0_7 = map(since, ("c03c8b7", "8d9fa19", "c28e5aa"))
-SINCE_0_9, SINCE_0_11 = map(since, ("42ea69a", "9ecf749"))
-
-# Checks of aa8bf2e that c412ef1 contradicts by a documented meaning or a guard. The later release
-# counts.
-SUPERSEDED = (
-    "[Host: cache.example]",
-    "[User-Agent: Mozilla",
-    "[Origin: http://app.example]",
-    "members/99 [If-Match",
-    "an index that is still to come",
-    "bytes and kv_stored_bytes are keys and values",
-)
 
 # A long election timeout: on a busy machine the leader must stay the leader.
 CALM = ["--election-timeout=5s"]
 
 # name: (default, a value that is taken)
 FLAGS = {
-    ALL: {
-        "http": ("127.0.0.1:6000", "127.0.0.1:24898"),
-        "raft": ("127.0.0.1:7000", "127.0.0.1:24899"),
-        "node": ("", None),
-        "data": ("", "elsewhere"),
-        "bootstrap": ("false", "true"),
-        "join": ("", "wait"),
-        "join-timeout": ("30s", "1m"),
-        "store": ("", "rocksdb"),
-        "dev": ("false", "true"),
-        "insecure": ("false", "true"),
-        "advertise-http": ("", "127.0.0.1:24898"),
-        "advertise-raft": ("", "127.0.0.1:24899"),
-        "max-value": ("1MiB", "4MiB"),
-        "snapshot-log-bytes": ("64MiB", "4KiB"),
-        "log-cache-bytes": ("32MiB", "64KiB"),
-        "watch-history": ("16MiB", "1GiB"),
-        "election-timeout": ("500ms", "2s"),
-        "heartbeat": ("50ms", "10ms"),
-        "log-format": ("text", "json"),
-        "log-level": ("info", "raft=debug,net=info,storage=error,server=info,http=warning,info"),
-        "config": ("", None),
-    },
-    V1: {
-        "restore": ("", None),
-        "join-token-file": ("", None),
-        "token-file": ("", "tokens"),
-        "tls-cert": ("", None),
-        "tls-key": ("", None),
-        "tls-ca": ("", None),
-        "allow-host": ("", "a.example,b.example"),
-        "idle-timeout": ("75s", "5m"),
-        "max-data": ("", "1GiB"),
-        "send-to-all": ("false", "true"),
-    },
-    V2: {
-        "compare-every": ("1h", "0"),
-        "default-ttl": ("0", "1h30m"),
-        "hold-version": ("", "2"),
-        "priority": ("1", "1000"),
-    },
-    V3: {
-        "members": ("", "1=127.0.0.1:7000, 2=127.0.0.1:24899"),
-        "io-threads": ("", "64"),
-    },
-    V4: {
-        "http-cert": ("", None),
-        "http-key": ("", None),
-        "join-ca": ("", None),
-        "keep-slow-leader": ("false", "true"),
-    },
+    "http": ("127.0.0.1:6000", "127.0.0.1:24898"),
+    "raft": ("127.0.0.1:7000", "127.0.0.1:24899"),
+    "node": ("", None),
+    "data": ("", "elsewhere"),
+    "bootstrap": ("false", "true"),
+    "join": ("", "wait"),
+    "join-timeout": ("30s", "1m"),
+    "store": ("", "rocksdb"),
+    "dev": ("false", "true"),
+    "insecure": ("false", "true"),
+    "advertise-http": ("", "127.0.0.1:24898"),
+    "advertise-raft": ("", "127.0.0.1:24899"),
+    "max-value": ("1MiB", "4MiB"),
+    "snapshot-log-bytes": ("64MiB", "4KiB"),
+    "log-cache-bytes": ("32MiB", "64KiB"),
+    "watch-history": ("16MiB", "1GiB"),
+    "election-timeout": ("500ms", "2s"),
+    "heartbeat": ("50ms", "10ms"),
+    "log-format": ("text", "json"),
+    "log-level": ("info", "raft=debug,net=info,storage=error,server=info,http=warning,info"),
+    "config": ("", None),
+    "restore": ("", None),
+    "join-token-file": ("", None),
+    "token-file": ("", "tokens"),
+    "tls-cert": ("", None),
+    "tls-key": ("", None),
+    "tls-ca": ("", None),
+    "allow-host": ("", "a.example,b.example"),
+    "idle-timeout": ("75s", "5m"),
+    "max-data": ("", "1GiB"),
+    "send-to-all": ("false", "true"),
+    "compare-every": ("1h", "0"),
+    "default-ttl": ("0", "1h30m"),
+    "hold-version": ("", "4"),
+    "priority": ("1", "1000"),
+    "members": ("", "1=127.0.0.1:7000, 2=127.0.0.1:24899"),
+    "io-threads": ("", "64"),
+    "http-cert": ("", None),
+    "http-key": ("", None),
+    "join-ca": ("", None),
+    "keep-slow-leader": ("false", "true"),
 }
 
 # Other ways to write the values of flags.
-SPELLINGS = {
-    V2: [
-        *(f"--default-ttl={value}" for value in ("60", "0.5", "1.5h", "5 min", "7d", "2w")),
-        *(f"--max-data={value}" for value in ("512Mi", "1g", "1.5 GiB", "500MB")),
-        *(f"--send-to-all={value}" for value in ("yes", "ON", "1", "no", "off", "0")),
-        "--join=http://127.0.0.1:24898, 127.0.0.1:24899",
-        "--store=RocksDB",
-        "--priority=0",
-    ],
-    V3: ["--io-threads=0", "--hold-version=3", "--compare-every=1s", "--election-timeout=1m"],
-    V4: ["--hold-version=4", "--allow-host=a.example,", "--log-level=http=error,info"],
-}
+SPELLINGS = [
+    *(f"--default-ttl={value}" for value in ("60", "0.5", "1.5h", "5 min", "7d", "2w")),
+    *(f"--max-data={value}" for value in ("512Mi", "1g", "1.5 GiB", "500MB")),
+    *(f"--send-to-all={value}" for value in ("yes", "ON", "1", "no", "off", "0")),
+    "--join=http://127.0.0.1:24898, 127.0.0.1:24899",
+    "--store=RocksDB",
+    "--priority=0",
+    "--io-threads=0",
+    "--hold-version=3",
+    "--compare-every=1s",
+    "--election-timeout=1m",
+    "--allow-host=a.example,",
+    "--log-level=http=error,info",
+]
 
 METRICS = {
-    ALL: {
-        "gauge": """kv_build_info{version} kv_uptime_seconds kv_keys kv_stored_bytes kv_watchers
-            raft_term raft_role{role} raft_leader_id raft_is_member raft_commit_index
-            raft_applied_index raft_first_index raft_last_index raft_pending_proposals
-            raft_pending_reads raft_leader_contact_seconds raft_failed raft_storage_full
-            raft_peer_lag_entries{peer} raft_peer_round_trip_seconds{peer}
-            raft_peer_contact_seconds{peer} raft_peer_connected{peer} kv_http_connections
-            kv_http_body_bytes_inflight""",
-        "counter": """kv_watch_overflows_total raft_proposals_total{result}
-            raft_elections_started_total raft_elections_won_total raft_snapshots_taken_total
-            raft_snapshots_sent_total raft_snapshots_installed_total raft_absurd_terms_total
-            raft_connections_refused_total raft_frames_rejected_total raft_bytes_sent_total
-            raft_bytes_received_total kv_http_requests_total{route,status}
-            kv_http_connections_accepted_total kv_http_connections_closed_total{reason}
-            kv_http_bytes_received_total kv_http_bytes_sent_total""",
-        "histogram": "raft_propose_seconds raft_apply_seconds raft_sync_seconds raft_batch_entries",
-    },
-    V1: {
-        "gauge": "kv_data_limit_bytes kv_keys_with_ttl kv_certificate_end_seconds",
-        "counter": "kv_expired_total kv_evicted_total kv_hits_total kv_misses_total",
-    },
-    V2: {
-        "gauge": """kv_own_data_limit_bytes kv_full kv_oldest_session_seconds kv_cluster_version
-            kv_max_version kv_member_max_version{peer} raft_healing raft_comparison_age_seconds
-            raft_comparison_verdict{verdict}""",
-        "counter": "raft_comparisons_total raft_healings_total",
-    },
-    V3: {
-        "gauge": """raft_comparison_absent{peer} raft_member_health{peer,state}
-            raft_member_applied_index{peer} raft_member_sync_seconds{peer}
-            raft_member_apply_delay_seconds{peer}""",
-    },
-    V4: {
-        "gauge": """process_resident_memory_bytes process_virtual_memory_bytes process_open_fds
-            process_max_fds process_threads process_start_time_seconds""",
-        "counter": "process_cpu_seconds_total",
-    },
-    SINCE_0_5: {"gauge": "raft_peer_answered{peer} kv_files_unusable"},
-    SINCE_0_7: {"gauge": "raft_peer_snapshot_failed{peer} kv_disk_free_bytes"},
-    SINCE_0_11: {
-        "gauge": """raft_snapshot_failing raft_cluster_version{part} raft_version_held_back
-            raft_member_accepted_version{peer,part}""",
-    },
+    "gauge": """kv_build_info{version} kv_uptime_seconds kv_keys kv_stored_bytes kv_watchers
+        raft_term raft_role{role} raft_leader_id raft_is_member raft_commit_index raft_applied_index
+        raft_first_index raft_last_index raft_pending_proposals raft_pending_reads
+        raft_leader_contact_seconds raft_failed raft_storage_full raft_peer_lag_entries{peer}
+        raft_peer_round_trip_seconds{peer} raft_peer_contact_seconds{peer} raft_peer_connected{peer}
+        kv_http_connections kv_http_body_bytes_inflight kv_data_limit_bytes kv_keys_with_ttl
+        kv_certificate_end_seconds kv_own_data_limit_bytes kv_full kv_oldest_session_seconds
+        kv_cluster_version kv_max_version kv_member_max_version{peer} raft_healing
+        raft_comparison_age_seconds raft_comparison_verdict{verdict} raft_comparison_absent{peer}
+        raft_member_health{peer,state} raft_member_applied_index{peer}
+        raft_member_sync_seconds{peer} raft_member_apply_delay_seconds{peer}
+        process_resident_memory_bytes process_virtual_memory_bytes process_open_fds process_max_fds
+        process_threads process_start_time_seconds raft_peer_answered{peer} kv_files_unusable
+        raft_peer_snapshot_failed{peer} kv_disk_free_bytes raft_snapshot_failing
+        raft_cluster_version{part} raft_version_held_back
+        raft_member_accepted_version{peer,part}""",
+    "counter": """kv_watch_overflows_total raft_proposals_total{result} raft_elections_started_total
+        raft_elections_won_total raft_snapshots_taken_total raft_snapshots_sent_total
+        raft_snapshots_installed_total raft_absurd_terms_total raft_connections_refused_total
+        raft_frames_rejected_total raft_bytes_sent_total raft_bytes_received_total
+        kv_http_requests_total{route,status} kv_http_connections_accepted_total
+        kv_http_connections_closed_total{reason} kv_http_bytes_received_total
+        kv_http_bytes_sent_total kv_expired_total kv_evicted_total kv_hits_total kv_misses_total
+        raft_comparisons_total raft_healings_total process_cpu_seconds_total""",
+    "histogram": "raft_propose_seconds raft_apply_seconds raft_sync_seconds raft_batch_entries",
 }
 
 # route: fields of its JSON on the leader; a.b is b in a, or in each of a.
 FIELDS = {
-    ALL: {
-        "GET /v1/status": """id cluster instance role member term leader commit applied first_index
-            last_index pending_writes pending_reads keys bytes peers.id peers.match peers.lag
-            peers.last_contact_ms peers.round_trip_us connections.id connections.raft
-            connections.connected storage disk.free_bytes disk.writes_paused version
-            uptime_seconds""",
-        "GET /v1/cluster": """cluster term leader membership_index members.id members.raft
-            members.http members.role members.instance members.match members.lag
-            members.last_contact_ms""",
-        "GET /v1/cluster/leader": "id http",
-        "POST /v1/cluster/join": "cluster raft",
-        "GET /v1/kv?prefix=list/&limit=2": """index count next items.key items.value
-            items.create_index items.change_index items.version""",
-        "GET /v1/kv/absent": "type title status detail code retryable applied",
-        "PUT /v1/kv/list/1?cas=0": "code current_index",
-    },
-    V1: {
-        "GET /v1/status": """leader_ms elected_in_ms voters_reached voters_needed bytes_max max_data
-            keys_with_ttl""",
-        "GET /openapi.json": "openapi paths",
-    },
-    V2: {
-        "POST /v1/cluster/compare?timeout=50s": "index verdict differing absent bytes age_ms",
-        "GET /v1/status": """silent full cluster_version max_version comparison.index
-            comparison.verdict comparison.differing comparison.absent comparison.bytes
-            comparison.age_ms""",
-        "GET /v1/cluster": "cluster_version members.max_version",
-        "GET /v1/kv?prefix=sized&sizes=true&keys=true": "bytes keys_with_ttl items.size items.ttl",
-        "GET /v1/kv?prefix=sized&sizes=true&count=true": "count bytes keys_with_ttl",
-        "GET /openapi.json": """components.schemas.List components.schemas.Deleted
-            components.schemas.Batch components.schemas.Results components.schemas.Status
-            components.schemas.Cluster components.schemas.Leader components.schemas.Transfer
-            components.schemas.Member components.schemas.Members components.schemas.Comparison
-            components.securitySchemes""",
-    },
-    V3: {
-        "GET /v1/cluster": "members.health members.applied members.sync_us members.apply_delay_us",
-        "GET /v1/kv?delimiter=/&prefix=lis": "count items prefixes.prefix",
-        "GET /openapi.json": """components.schemas.Trust components.schemas.List.properties.prefixes
-            components.schemas.Comparison.properties.copies""",
-    },
-    SINCE_0_5: {
-        "GET /v1/status": "files_unusable peers.answered",
-        "GET /v1/cluster": "members.answered",
-        "GET /openapi.json": """components.schemas.Status.properties.files_unusable
-            components.schemas.Status.properties.certificate""",
-    },
-    SINCE_0_11: {
-        "GET /v1/status": "snapshot_failing",
-        "GET /openapi.json": "components.schemas.Status.properties.snapshot_failing",
-    },
+    "POST /v1/cluster/compare?timeout=50s": "index verdict differing absent bytes age_ms",
+    "GET /v1/status": """id cluster instance role member term leader commit applied first_index
+        last_index pending_writes pending_reads keys bytes peers.id peers.match peers.lag
+        peers.last_contact_ms peers.round_trip_us connections.id connections.raft
+        connections.connected storage disk.free_bytes disk.writes_paused version uptime_seconds
+        leader_ms elected_in_ms voters_reached voters_needed bytes_max max_data keys_with_ttl silent
+        full cluster_version max_version comparison.index comparison.verdict comparison.differing
+        comparison.absent comparison.bytes comparison.age_ms files_unusable peers.answered
+        snapshot_failing""",
+    "GET /v1/cluster": """cluster term leader membership_index members.id members.raft members.http
+        members.role members.instance members.match members.lag members.last_contact_ms
+        cluster_version members.max_version members.health members.applied members.sync_us
+        members.apply_delay_us members.answered""",
+    "GET /v1/cluster/leader": "id http",
+    "POST /v1/cluster/join": "cluster raft",
+    "GET /v1/kv?prefix=list/&limit=2": """index count next items.key items.value items.create_index
+        items.change_index items.version""",
+    "GET /v1/kv/absent": "type title status detail code retryable applied",
+    "PUT /v1/kv/list/1?cas=0": "code current_index",
+    "GET /openapi.json": """openapi paths components.schemas.List components.schemas.Deleted
+        components.schemas.Batch components.schemas.Results components.schemas.Status
+        components.schemas.Cluster components.schemas.Leader components.schemas.Transfer
+        components.schemas.Member components.schemas.Members components.schemas.Comparison
+        components.securitySchemes components.schemas.Trust
+        components.schemas.List.properties.prefixes components.schemas.Comparison.properties.copies
+        components.schemas.Status.properties.files_unusable
+        components.schemas.Status.properties.certificate
+        components.schemas.Status.properties.snapshot_failing""",
+    "GET /v1/kv?prefix=sized&sizes=true&keys=true": "bytes keys_with_ttl items.size items.ttl",
+    "GET /v1/kv?prefix=sized&sizes=true&count=true": "count bytes keys_with_ttl",
+    "GET /v1/kv?delimiter=/&prefix=lis": "count items prefixes.prefix",
 }
 
 RAFT_HEADERS = """X-Raft-Index X-Raft-Term X-Raft-Node X-Raft-Leader X-Request-Id Cache-Control
@@ -223,223 +158,167 @@ VALUE_HEADERS = "ETag X-KV-Create-Index X-KV-Version X-KV-Consistency X-KV-Appli
 
 # In this order, to a follower: (request, status, more). More: send (body), with_ (headers), body,
 # has (in the body), headers (names, or name=value).
-REQUESTS = {
-    ALL: [
-        (
-            "GET /set?key=p&value=a+b&timeout=9s&forward=true",
-            200,
-            dict(body=b"ok\n", headers="ETag " + RAFT_HEADERS),
-        ),
-        (
-            "GET /get?key=p&consistency=linearizable&timeout=9s&forward=true",
-            200,
-            dict(body=b"a b\n"),
-        ),
-        ("POST /set?key=p&value=1", 200, {}),
-        ("PUT /set?key=p&value=2", 200, {}),
-        ("HEAD /get?key=p", 200, {}),
-        ("GET /get?key=absent", 404, dict(headers="X-KV-Applied=no")),
-        (
-            "PUT /v1/kv/a%2Fb+?cas=0&timeout=9s&forward=true",
-            201,
-            dict(send=b"\0\xff", headers="ETag"),
-        ),
-        (
-            "GET /v1/kv/a/b%2B",
-            200,
-            dict(body=b"\0\xff", headers=VALUE_HEADERS + " " + RAFT_HEADERS),
-        ),
-        ("GET /v1/kv?prefix=a/", 200, dict(has=b'"value_base64":"AP8="')),
-        ("PUT /v1/kv/%FF", 201, {}),
-        ("GET /v1/kv?prefix=%FF", 200, dict(has=b'"key_base64":"/w=="')),
-        ("HEAD /v1/kv/p", 200, {}),
-        ("GET /v1/kv/p?consistency=stale", 200, dict(headers="X-KV-Consistency=stale")),
-        ("GET /v1/kv/p?index=1&wait=1s", 200, {}),
-        ("GET /v1/kv/p", 304, dict(with_={"If-None-Match": "*"})),
-        ("PUT /v1/kv/p", 200, dict(with_={"If-Match": "*"})),
-        ("PUT /v1/kv/p", 412, dict(with_={"If-None-Match": "*"})),
-        ("PUT /v1/kv/p", 412, dict(with_={"If-Match": '"1"'})),
-        ("DELETE /v1/kv/p?cas=1", 412, {}),
-        ("PUT /v1/kv/p?forward=false", 307, dict(headers="Location")),
-        ("GET /get?key=p&forward=false", 307, {}),
-        ("DELETE /v1/kv/p?timeout=9s&forward=true", 204, {}),
-        ("DELETE /v1/kv/p", 204, {}),
-        (
-            "DELETE /v1/kv/p?strict=true",
-            404,
-            dict(has=b'"not_found"', headers="Content-Type=application/problem+json"),
-        ),
-        ("PUT /v1/kv/once", 201, dict(with_={"Idempotency-Key": "c:1"})),
-        ("PUT /v1/kv/once?timeout=9s", 201, dict(with_={"Idempotency-Key": "c:1"})),
-        (
-            "PUT /v1/kv/once",
-            409,
-            dict(with_={"Idempotency-Key": "unknown:5"}, has=b'"session_expired"'),
-        ),
-        ("GET /v1/kv?prefix=list/&count=true", 200, dict(has=b'"count":3')),
-        ("GET /v1/kv?prefix=list/&keys=true&reverse=true&limit=1", 200, dict(has=b'"list/3"')),
-        (
-            "GET /v1/kv?prefix=list/&after=6c6973742f32&consistency=linearizable"
-            "&timeout=9s&forward=true",
-            200,
-            dict(has=b'"count":1'),
-        ),
-        ("HEAD /v1/kv", 200, {}),
-        ("GET /v1/kv/p?consistancy=stale", 400, dict(has=b'"bad_request"')),
-        ("GET /v1/kv/p?timeout=1s&timeout=1s", 400, {}),
-        ("GET /nowhere", 404, {}),
-        ("PATCH /v1/kv/p", 405, dict(headers="Allow", has=b'"method_not_allowed"')),
-        ("OPTIONS /v1/kv/p", 204, dict(headers="Allow")),
-        ("OPTIONS *", 204, dict(headers="Allow")),
-        (
-            "PUT /v1/kv/p",
-            415,
-            dict(with_={"Content-Encoding": "gzip"}, has=b'"unsupported_encoding"'),
-        ),
-        ("PUT /v1/kv/p", 417, dict(with_={"Expect": "x"}, has=b'"expectation_failed"')),
-        (
-            "PUT /v1/kv/p",
-            413,
-            dict(with_={"Content-Length": "2000000", "Expect": "100-continue"}, has=b'"too_large"'),
-        ),
-        ("PUT /v1/kv/" + "k" * 4096, 201, dict(send=b"v" * 2**20)),
-        ("PUT /v1/kv/" + "k" * 4097, 414, {}),
-        ("GET /livez", 200, dict(has=b"[+]process ok")),
-        ("GET /version", 200, dict(has=b"kvserver ")),
-        ("GET /", 200, {}),
-        (
-            "GET /readyz",
-            200,
-            dict(has=b"[+]leader ok\n[+]member ok\n[+]applied ok\n[+]storage ok\n[+]serving ok\n"),
-        ),
-        ("GET /healthz", 200, dict(has=b"[+]process ok\n[+]leader ok")),
-        ("HEAD /v1/status", 200, {}),
-        ("DELETE /v1/cluster/members/99?timeout=9s", 404, {}),
-        ("POST /v1/cluster/leader", 404, dict(send=b'{"to":99}')),
-    ],
-    OLD: [
-        ("GET /v1/kv/list/1?consistency=lease", 200, dict(headers="X-KV-Consistency")),
-        ("GET /get?key=list/1&consistency=lease", 200, {}),
-        ("GET /v1/kv?prefix=list/&consistency=lease", 200, {}),
-        ("PUT /v1/kv/list/1", 307, dict(with_={"Prefer": "redirect"})),
-        ("GET /v1/kv/list/1", 307, dict(with_={"Prefer": "redirect"})),
-        ("GET /v1/kv/list/1", 200, dict(with_={"Host": "cache.example"})),
-        ("GET /metrics", 200, dict(with_={"Host": "cache.example"})),
-        (
-            "GET /set?key=ua&value=1",
-            200,
-            dict(with_={"User-Agent": "Mozilla/5.0 (Windows NT) WindowsPowerShell/5.1"}),
-        ),
-        ("GET /version?probe=1", 200, {}),
-        ("DELETE /v1/cluster/members/99", 404, dict(with_={"If-Match": "*"})),
-        ("PUT /v1/kv/origin", 201, dict(with_={"Origin": "http://app.example"})),
-    ],
-    V1: [
-        ("PUT /v1/kv/t?ttl=60", 201, dict(send=b"v", headers="X-KV-TTL=60 Keep-Alive")),
-        ("POST /v1/kv/t?op=touch&ttl=5m", 200, dict(body=b"v")),
-        ("GET /v1/kv/t", 200, dict(headers="X-KV-TTL")),
-        ("POST /v1/kv/n?op=incr&by=5", 200, dict(body=b"5")),
-        ("POST /v1/kv/t?op=incr", 412, {}),
-        ("POST /v1/kv/posted", 201, dict(send=b"v")),
-        ("GET /set?key=q&value=1&ttl=60", 200, {}),
-        ("GET /del?key=q", 200, dict(body=b"ok\n")),
-        ("POST /del?key=q&timeout=9s&forward=true", 200, {}),
-        ("GET /v1/kv?key=n&key=absent", 200, dict(has=b"null")),
-        (
-            "POST /v1/batch?timeout=9s",
-            200,
-            dict(
-                has=b'"outcome":"created"',
-                send=json.dumps(
-                    [
-                        {"op": "put", "key": "b/1", "value": "1", "ttl": 60, "cas": 0},
-                        {"op": "incr", "key": "n", "by": 2},
-                        {"op": "get", "key_base64": "/w=="},
-                        {"op": "delete", "key": "q"},
-                        {"op": "touch", "key": "t", "ttl": 60},
-                    ]
-                ),
+REQUESTS = [
+    (
+        "GET /set?key=p&value=a+b&timeout=9s&forward=true",
+        200,
+        dict(body=b"ok\n", headers="ETag " + RAFT_HEADERS),
+    ),
+    ("GET /get?key=p&consistency=linearizable&timeout=9s&forward=true", 200, dict(body=b"a b\n")),
+    ("POST /set?key=p&value=1", 200, {}),
+    ("PUT /set?key=p&value=2", 200, {}),
+    ("HEAD /get?key=p", 200, {}),
+    ("GET /get?key=absent", 404, dict(headers="X-KV-Applied=no")),
+    ("PUT /v1/kv/a%2Fb+?cas=0&timeout=9s&forward=true", 201, dict(send=b"\0\xff", headers="ETag")),
+    ("GET /v1/kv/a/b%2B", 200, dict(body=b"\0\xff", headers=VALUE_HEADERS + " " + RAFT_HEADERS)),
+    ("GET /v1/kv?prefix=a/", 200, dict(has=b'"value_base64":"AP8="')),
+    ("PUT /v1/kv/%FF", 201, {}),
+    ("GET /v1/kv?prefix=%FF", 200, dict(has=b'"key_base64":"/w=="')),
+    ("HEAD /v1/kv/p", 200, {}),
+    ("GET /v1/kv/p?consistency=stale", 200, dict(headers="X-KV-Consistency=stale")),
+    ("GET /v1/kv/p?index=1&wait=1s", 200, {}),
+    ("GET /v1/kv/p", 304, dict(with_={"If-None-Match": "*"})),
+    ("PUT /v1/kv/p", 200, dict(with_={"If-Match": "*"})),
+    ("PUT /v1/kv/p", 412, dict(with_={"If-None-Match": "*"})),
+    ("PUT /v1/kv/p", 412, dict(with_={"If-Match": '"1"'})),
+    ("DELETE /v1/kv/p?cas=1", 412, {}),
+    ("PUT /v1/kv/p?forward=false", 307, dict(headers="Location")),
+    ("GET /get?key=p&forward=false", 307, {}),
+    ("DELETE /v1/kv/p?timeout=9s&forward=true", 204, {}),
+    ("DELETE /v1/kv/p", 204, {}),
+    (
+        "DELETE /v1/kv/p?strict=true",
+        404,
+        dict(has=b'"not_found"', headers="Content-Type=application/problem+json"),
+    ),
+    ("PUT /v1/kv/once", 201, dict(with_={"Idempotency-Key": "c:1"})),
+    ("PUT /v1/kv/once?timeout=9s", 201, dict(with_={"Idempotency-Key": "c:1"})),
+    (
+        "PUT /v1/kv/once",
+        409,
+        dict(with_={"Idempotency-Key": "unknown:5"}, has=b'"session_expired"'),
+    ),
+    ("GET /v1/kv?prefix=list/&count=true", 200, dict(has=b'"count":3')),
+    ("GET /v1/kv?prefix=list/&keys=true&reverse=true&limit=1", 200, dict(has=b'"list/3"')),
+    (
+        "GET /v1/kv?prefix=list/&after=6c6973742f32&consistency=linearizable"
+        "&timeout=9s&forward=true",
+        200,
+        dict(has=b'"count":1'),
+    ),
+    ("HEAD /v1/kv", 200, {}),
+    ("GET /v1/kv/p?consistancy=stale", 400, dict(has=b'"bad_request"')),
+    ("GET /v1/kv/p?timeout=1s&timeout=1s", 400, {}),
+    ("GET /nowhere", 404, {}),
+    ("PATCH /v1/kv/p", 405, dict(headers="Allow", has=b'"method_not_allowed"')),
+    ("OPTIONS /v1/kv/p", 204, dict(headers="Allow")),
+    ("OPTIONS *", 204, dict(headers="Allow")),
+    ("PUT /v1/kv/p", 415, dict(with_={"Content-Encoding": "gzip"}, has=b'"unsupported_encoding"')),
+    ("PUT /v1/kv/p", 417, dict(with_={"Expect": "x"}, has=b'"expectation_failed"')),
+    (
+        "PUT /v1/kv/p",
+        413,
+        dict(with_={"Content-Length": "2000000", "Expect": "100-continue"}, has=b'"too_large"'),
+    ),
+    ("PUT /v1/kv/" + "k" * 4096, 201, dict(send=b"v" * 2**20)),
+    ("PUT /v1/kv/" + "k" * 4097, 414, {}),
+    ("GET /livez", 200, dict(has=b"[+]process ok")),
+    ("GET /version", 200, dict(has=b"kvserver ")),
+    ("GET /", 200, {}),
+    (
+        "GET /readyz",
+        200,
+        dict(has=b"[+]leader ok\n[+]member ok\n[+]applied ok\n[+]storage ok\n[+]serving ok\n"),
+    ),
+    ("GET /healthz", 200, dict(has=b"[+]process ok\n[+]leader ok")),
+    ("HEAD /v1/status", 200, {}),
+    ("DELETE /v1/cluster/members/99?timeout=9s", 404, {}),
+    ("POST /v1/cluster/leader", 404, dict(send=b'{"to":99}')),
+    ("PUT /v1/kv/list/1", 307, dict(with_={"Prefer": "redirect"})),
+    ("GET /v1/kv/list/1", 307, dict(with_={"Prefer": "redirect"})),
+    ("GET /version?probe=1", 200, {}),
+    ("PUT /v1/kv/t?ttl=60", 201, dict(send=b"v", headers="X-KV-TTL=60 Keep-Alive")),
+    ("POST /v1/kv/t?op=touch&ttl=5m", 200, dict(body=b"v")),
+    ("GET /v1/kv/t", 200, dict(headers="X-KV-TTL")),
+    ("POST /v1/kv/n?op=incr&by=5", 200, dict(body=b"5")),
+    ("POST /v1/kv/t?op=incr", 412, {}),
+    ("POST /v1/kv/posted", 201, dict(send=b"v")),
+    ("GET /set?key=q&value=1&ttl=60", 200, {}),
+    ("GET /del?key=q", 200, dict(body=b"ok\n")),
+    ("POST /del?key=q&timeout=9s&forward=true", 200, {}),
+    ("GET /v1/kv?key=n&key=absent", 200, dict(has=b"null")),
+    (
+        "POST /v1/batch?timeout=9s",
+        200,
+        dict(
+            has=b'"outcome":"created"',
+            send=json.dumps(
+                [
+                    {"op": "put", "key": "b/1", "value": "1", "ttl": 60, "cas": 0},
+                    {"op": "incr", "key": "n", "by": 2},
+                    {"op": "get", "key_base64": "/w=="},
+                    {"op": "delete", "key": "q"},
+                    {"op": "touch", "key": "t", "ttl": 60},
+                ]
             ),
         ),
-        (
-            "POST /v1/batch",
-            412,
-            dict(
-                has=b'"operation":1',
-                send='[{"op":"get","key":"t"},{"op":"put","key":"n","value":"","cas":0}]',
-            ),
+    ),
+    (
+        "POST /v1/batch",
+        412,
+        dict(
+            has=b'"operation":1',
+            send='[{"op":"get","key":"t"},{"op":"put","key":"n","value":"","cas":0}]',
         ),
-        ("DELETE /v1/kv?prefix=b/", 200, dict(has=b'"deleted":1')),
-        ("DELETE /v1/kv", 400, {}),
-        ("GET /v1/snapshot?consistency=stale&timeout=9s", 200, dict(has=b"RAFTSNAP")),
-        ("GET /ui", 200, {}),
-        ("GET /v1/cluster", 200, dict(headers="ETag")),
-        ("GET /v1/kv/n", 421, dict(with_={"Host": "cache.example"}, has=b'"misdirected"')),
-        ("GET /v1/kv/n", 200, dict(with_={"Host": "allowed.example"})),
-        ("PUT /v1/kv/n", 403, dict(with_={"Origin": "http://app.example"}, has=b'"forbidden"')),
-    ],
-    V2: [
-        ("PUT /v1/kv/sized", 201, dict(with_={"X-KV-TTL": "600"}, headers="X-KV-TTL=600")),
-        ("PUT /v1/kv/spelled?ttl=1h30m", 201, dict(headers="X-KV-TTL=5400")),
-        ("PUT /v1/kv/spelled?ttl=7d&forward=YES", 200, dict(headers="X-KV-TTL=604800")),
-        ("GET /v1/kv?prefix=list/&count", 200, dict(has=b'"count":3')),
-        ("GET /v1/kv/spelled", 412, dict(with_={"If-Match": '"1"'})),
-        ("GET /v1/kv/spelled?consistency=lease", 200, {}),
-        ("PUT /v1/kv/spelled", 307, dict(with_={"Prefer": "redirect"})),
-        ("PUT /v1/kv/spelled", 400, dict(with_={"Content-Range": "bytes 0-0/1"}, send=b"v")),
-        ("DELETE /v1/kv/spelled", 400, dict(send=b"ignored")),
-        ("PUT /v1/kv/uuid", 201, dict(with_={"Idempotency-Key": "5d2c9e81-7b63"})),
-        ("PUT /v1/kv/uuid?timeout=9s", 201, dict(with_={"Idempotency-Key": '"5d2c9e81-7b63"'})),
-        (
-            "PUT /v1/kv/uuid?ttl=60",
-            422,
-            dict(with_={"Idempotency-Key": "5d2c9e81-7b63"}, has=b'"key_reused"'),
-        ),
-        ("POST /v1/cluster/compare?timeout=50s", 200, dict(has=b'"verdict":"equal"')),
-    ],
-    V3: [
-        ("GET /v1/kv?prefix=lis&delimiter=/", 200, dict(has=b'"prefixes":[{"prefix":"list/"}]')),
-        ("GET /v1/kv?prefix=list/&delimiter=/&keys=true", 200, dict(has=b'"count":3')),
-        ("PUT /v1/kv/%FE::a", 201, {}),
-        ("GET /v1/kv?prefix=%FE&delimiter=::", 200, dict(has=b'"prefix_base64":"/jo6"')),
-        ("POST /v1/cluster/trust?timeout=50s", 404, dict(send=b'{"id":99}')),
-        ("POST /v1/cluster/trust", 409, dict(send=b'{"id":2}', has=b'"conflict"')),
-        ("POST /v1/batch", 400, dict(send=b'[{"op":"get","key":"a","key":"b"}]')),
-        ("DELETE /v1/kv?prefix=none/", 400, dict(with_={"Idempotency-Key": "all"})),
-        ("GET /v1/kv?" + "&".join(["key=a"] * 129), 400, {}),
-    ],
-    SINCE_0_9: [
-        ("GET /readyz?allow_full=true", 200, dict(has=b"[+]storage ok\n")),
-        ("GET /openapi.json", 200, dict(has=b'"allow_full"')),
-        ("GET /v1/kv/absent", 404, dict(has=b'"detail":"no such key"')),
-        ("GET /nowhere", 404, dict(has=b'"detail":"no such route')),
-    ],
-}
+    ),
+    ("DELETE /v1/kv?prefix=b/", 200, dict(has=b'"deleted":1')),
+    ("DELETE /v1/kv", 400, {}),
+    ("GET /v1/snapshot?consistency=stale&timeout=9s", 200, dict(has=b"RAFTSNAP")),
+    ("GET /ui", 200, {}),
+    ("GET /v1/cluster", 200, dict(headers="ETag")),
+    ("GET /v1/kv/n", 421, dict(with_={"Host": "cache.example"}, has=b'"misdirected"')),
+    ("GET /v1/kv/n", 200, dict(with_={"Host": "allowed.example"})),
+    ("PUT /v1/kv/n", 403, dict(with_={"Origin": "http://app.example"}, has=b'"forbidden"')),
+    ("PUT /v1/kv/sized", 201, dict(with_={"X-KV-TTL": "600"}, headers="X-KV-TTL=600")),
+    ("PUT /v1/kv/spelled?ttl=1h30m", 201, dict(headers="X-KV-TTL=5400")),
+    ("PUT /v1/kv/spelled?ttl=7d&forward=YES", 200, dict(headers="X-KV-TTL=604800")),
+    ("GET /v1/kv?prefix=list/&count", 200, dict(has=b'"count":3')),
+    ("GET /v1/kv/spelled", 412, dict(with_={"If-Match": '"1"'})),
+    ("GET /v1/kv/spelled?consistency=lease", 200, {}),
+    ("PUT /v1/kv/spelled", 307, dict(with_={"Prefer": "redirect"})),
+    ("PUT /v1/kv/spelled", 400, dict(with_={"Content-Range": "bytes 0-0/1"}, send=b"v")),
+    ("DELETE /v1/kv/spelled", 400, dict(send=b"ignored")),
+    ("PUT /v1/kv/uuid", 201, dict(with_={"Idempotency-Key": "5d2c9e81-7b63"})),
+    ("PUT /v1/kv/uuid?timeout=9s", 201, dict(with_={"Idempotency-Key": '"5d2c9e81-7b63"'})),
+    (
+        "PUT /v1/kv/uuid?ttl=60",
+        422,
+        dict(with_={"Idempotency-Key": "5d2c9e81-7b63"}, has=b'"key_reused"'),
+    ),
+    ("POST /v1/cluster/compare?timeout=50s", 200, dict(has=b'"verdict":"equal"')),
+    ("GET /v1/kv?prefix=lis&delimiter=/", 200, dict(has=b'"prefixes":[{"prefix":"list/"}]')),
+    ("GET /v1/kv?prefix=list/&delimiter=/&keys=true", 200, dict(has=b'"count":3')),
+    ("PUT /v1/kv/%FE::a", 201, {}),
+    ("GET /v1/kv?prefix=%FE&delimiter=::", 200, dict(has=b'"prefix_base64":"/jo6"')),
+    ("POST /v1/cluster/trust?timeout=50s", 404, dict(send=b'{"id":99}')),
+    ("POST /v1/cluster/trust", 409, dict(send=b'{"id":2}', has=b'"conflict"')),
+    ("POST /v1/batch", 400, dict(send=b'[{"op":"get","key":"a","key":"b"}]')),
+    ("DELETE /v1/kv?prefix=none/", 400, dict(with_={"Idempotency-Key": "all"})),
+    ("GET /v1/kv?" + "&".join(["key=a"] * 129), 400, {}),
+    ("GET /readyz?allow_full=true", 200, dict(has=b"[+]storage ok\n")),
+    ("GET /openapi.json", 200, dict(has=b'"allow_full"')),
+    ("GET /v1/kv/absent", 404, dict(has=b'"detail":"no such key"')),
+    ("GET /nowhere", 404, dict(has=b'"detail":"no such route')),
+]
 
 
 class Surface:
-    def __init__(self, binary, release, folder):
-        self.binary, self.release, self.folder = os.path.abspath(binary), release, folder
+    def __init__(self, binary, folder):
+        self.binary, self.folder = os.path.abspath(binary), folder
         self.nodes = nodes_at(binary, folder, take_ports(8)[0], 4)
         self.leader, self.follower, self.newcomer, self.spare = self.nodes
-        self.kept, self.broken = 0, []
-
-    def of(self, table):
-        return [part for releases, part in table.items() if self.release in releases]
-
-    def check(self, name, function, *arguments, releases=ALL, **more):
-        if self.release not in releases or (
-            self.release in OLD and any(part in name for part in SUPERSEDED)
-        ):
-            return
-        try:
-            function(*arguments, **more)
-            self.kept += 1
-        except Exception as error:  # Whatever surprises this script would surprise a client.
-            self.broken.append(name)
-            print(
-                f"broken: {name}: {error if isinstance(error, Wrong) else repr(error)}", flush=True
-            )
+        self.trial = Trial("surface")
+        self.check = self.trial.check
 
     def command(self, *words, code=0, **variables):
         done = self.leader.command(*words, **variables)
@@ -460,35 +339,22 @@ class Surface:
         self.write_file("tokens", "admin " + "a" * 32 + "\n")
         self.write_file("settings", "max-value = 2MiB\n")
         printed = self.command("--print-config").splitlines()
-        for flags in self.of(FLAGS):
-            for name, (default, value) in flags.items():
-                self.check(
-                    f"default of --{name}",
-                    expect,
-                    f"{name} = {default}  # default" in printed,
-                    f"not {default!r}",
-                )
-                if value:
-                    self.check(
-                        f"--{name}={value}",
-                        self.command,
-                        "--check-config",
-                        "--node=1",
-                        f"--{name}={value}",
-                    )
-        for spellings in self.of(SPELLINGS):
-            for flag in spellings:
-                self.check(flag, self.command, "--check-config", "--node=1", flag)
+        for name, (default, value) in FLAGS.items():
+            self.check(f"default of --{name}", expect, f"{name} = {default}  # default" in printed,
+                       f"not {default!r}")
+        given = [f"--{name}={value}" for name, (_, value) in FLAGS.items() if value]
+        for flag in given + SPELLINGS:
+            self.check(flag, self.command, "--check-config", "--node=1", flag)
         backup = FIXTURES / "b8cf9d4" / "memory.backup"
         for name, words, code in (
             ("inspect --help", ["inspect", "--help"], 0),
             ("inspect of a backup", ["inspect", f"--data={backup}"], 0),
             ("exit code 2 for replace without a member", ["replace", "--node=4", "--data=no"], 2),
         ):
-            self.check(name, self.command, *words, code=code, releases=V2)
+            self.check(name, self.command, *words, code=code)
         os.mkfifo(os.path.join(self.folder, "pipe"))
         self.check("exit code 2 for inspect of a pipe", self.command, "inspect", "--data=pipe",
-                   code=2, releases=SINCE_0_5)
+                   code=2)
         for words in (
             "--help",
             "-h",
@@ -600,65 +466,36 @@ class Surface:
             later.join()
             expect(reply.body == b"woken", f"{reply.status} {reply.body[:80]!r}")
 
-        def future():
-            self.events(f"prefix=w/&from={gone + 1000}", 0)
-
-        def future_poll():
-            begun = time.monotonic()
-            self.follower.ask("GET", f"/v1/kv/list/1?index={gone + 1000}&wait=1s")
-            expect(time.monotonic() - begun > 0.9, "it is answered at once")
-
         def without_values():
             event = json.loads(self.events(f"prefix=w/&from={put}&format=ndjson&keys=true", 2)[1])
             expect(event["key"] == "w/1" and "value" not in event, f"the event is {event}")
 
-        self.check("watch with keys=true", without_values, releases=V3)
+        self.check("watch with keys=true", without_values)
         self.check("watch, ndjson: put", ndjson, 1, wanted[0])
         self.check("watch, ndjson: delete", ndjson, 2, wanted[1])
-        self.check(
-            "watch, ndjson: progress has index",
-            ndjson,
-            0,
-            {"event": "progress", "index": put - 1},
-            releases=OLD,
-        )
-        self.check(
-            "watch, ndjson: progress has id",
-            ndjson,
-            0,
-            {"event": "progress", "id": put - 1},
-            releases=V1,
-        )
+        self.check("watch, ndjson: progress", ndjson, 0,
+                   {"event": "progress", "index": put - 1, "id": put - 1})
         self.check("watch, sse and Last-Event-ID", sse)
-        self.check("watch from an index that is still to come waits", future, releases=OLD)
         self.check("long poll", long_poll)
-        self.check(
-            "long poll behind an index that is still to come waits", future_poll, releases=OLD
-        )
 
     def meanings(self):
-        def stored_bytes(overhead):
+        def stored_bytes():
             def now():
                 return self.leader.status()["bytes"], self.leader.metric("kv_stored_bytes")
 
             before = now()
             self.leader.ask("PUT", path_of(b"size"), b"123456")
             grown = [after - earlier for after, earlier in zip(now(), before)]
-            expect(
-                grown == [10 + overhead] * 2, f"a key of 4 and a value of 6 bytes count {grown[0]}"
-            )
+            expect(grown == [138] * 2, f"a key of 4 and a value of 6 bytes count {grown[0]}")
 
-        def location(scheme):
-            reply = self.follower.ask("GET", "/v1/kv/list/1?forward=false")
-            expect(
-                reply.headers["Location"]
-                == f"{scheme}//{self.leader.http}/v1/kv/list/1?forward=false",
-                "it is " + re.sub(r"127\.0\.0\.1:\d+", "LEADER", str(reply.headers["Location"])),
-            )
+        def location():
+            target = "/v1/kv/list/1?forward=false"
+            found = self.follower.ask("GET", target).headers["Location"]
+            expect(found == f"http://{self.leader.http}{target}", f"it is {found}")
 
-        def buckets(step):
+        def buckets():
             page = self.leader.ask("GET", "/metrics").body.decode()
-            for bound in (16e-6 * 2**power for power in range(0, 21, step)):
+            for bound in (16e-6 * 2**power for power in range(21)):
                 expect(f'raft_sync_seconds_bucket{{le="{bound:g}"}}' in page, f"no le={bound:g}")
 
         def etags():
@@ -680,23 +517,11 @@ class Surface:
                 bodies = re.findall(rb"\r\n\r\n(\d+)", connection.makefile("rb").read())
             expect(bodies == [b"1", b"2", b"3", b"3"], f"the answers are {bodies}")
 
-        self.check("pipelined requests keep their order", pipelined, releases=V3)
-        self.check("a list of ETags with a weak one", weak_etags, releases=V2)
-        self.check("bytes and kv_stored_bytes are keys and values", stored_bytes, 0, releases=OLD)
-        self.check(
-            "bytes and kv_stored_bytes have 128 for each key", stored_bytes, 128, releases=V1
-        )
-        self.check("Location is an absolute URL", location, "http:", releases=OLD)
-        self.check(
-            "Location names the leader",
-            lambda: expect(
-                self.follower.ask("GET", "/v1/kv/e?forward=false")
-                .headers["Location"]
-                .endswith(f"//{self.leader.http}/v1/kv/e?forward=false"),
-                "it does not",
-            ),
-        )
-        self.check("bounds of histograms", buckets, 2 if self.release in OLD else 1)
+        self.check("pipelined requests keep their order", pipelined)
+        self.check("a list of ETags with a weak one", weak_etags)
+        self.check("bytes and kv_stored_bytes have 128 for each key", stored_bytes)
+        self.check("Location names the leader", location)
+        self.check("bounds of histograms", buckets)
         self.check("ETags as conditions", etags)
 
     def members(self):
@@ -775,17 +600,16 @@ class Surface:
             lambda: expect(
                 "Retry-After" in newcomer.ask("GET", "/v1/kv/p?timeout=200ms").headers, "absent"
             ),
-            releases=OLD,
         )
         self.check("POST /v1/cluster/members", add)
-        self.check("PUT /v1/cluster/members", replace, releases=V1)
+        self.check("PUT /v1/cluster/members", replace)
         self.check("POST /v1/cluster/leader", transfer)
-        self.check("kvserver replace --then-exit", replace_node, releases=V2)
-        self.check("--priority", priority, releases=V2)
+        self.check("kvserver replace --then-exit", replace_node)
+        self.check("--priority", priority)
         self.check("DELETE /v1/cluster/members/ID, exit code 78", remove)
 
-    def held_and_raised(self):
-        """What needs a node with other flags: a held version, prefixes, a default ttl, a limit."""
+    def with_limits(self):
+        """What needs a node with other flags: prefixes, a default ttl, a limit."""
         node = Node(self.binary, tempfile.mkdtemp(dir=self.folder), 4, self.spare.port)
         flags = [node.use_tokens(FIXTURES / "b8cf9d4" / "tokens"), "--default-ttl=600"]
         flags.append("--max-data=2MiB")
@@ -796,13 +620,7 @@ class Surface:
         def check(line, status, **more):
             self.check(f"alone: {line} is {status}", self.request, line, status, to=node, **more)
 
-        wait_ready([node.start("--bootstrap", "--hold-version=1", *flags)])
-        check("GET /v1/status", 200, has=b'"version_waits_for"')
-        check("GET /v1/cluster", 200, has=b'"hold_version":1')
-        check("POST /v1/cluster/compare", 409, has=b'"version_too_old"')
-        node.stop()
-        wait_ready([node.start(*flags)])
-        wait_for([node], lambda: node.status()["cluster_version"] > 1, "a newer version", 120)
+        wait_ready([node.start("--bootstrap", *flags)])
         check("PUT /v1/kv/ci/a", 201, send=b"read", with_=bearer(ci), headers="X-KV-TTL=600")
         check("GET /v1/kv/ci/a", 200, with_=basic, body=b"read")
         check("GET /v1/kv/web/a", 403, with_=basic, has=b'"forbidden"')
@@ -850,11 +668,10 @@ class Surface:
         expect_written("node-4.pem node-4.key", "--days=30", "4=10.0.0.4,kv4.example")
         expect_written(f"{one} {two}", "--renew", "10.0.0.1", "10.0.0.2,kv2.example")
         expect_written(one, "--renew", "1=10.0.0.9")
-        if self.release in SINCE_0_5:
-            (folder / "node-2.pem").chmod(0o640)
-            expect_written(two, "--renew", "2")
-            expect_written(f"{one} {two} node-4.pem node-4.key", "--renew")
-            expect((folder / "node-2.pem").stat().st_mode & 0o777 == 0o640, "a mode is not kept")
+        (folder / "node-2.pem").chmod(0o640)
+        expect_written(two, "--renew", "2")
+        expect_written(f"{one} {two} node-4.pem node-4.key", "--renew")
+        expect((folder / "node-2.pem").stat().st_mode & 0o777 == 0o640, "a mode is not kept")
         expect_written("", "--help")
         expect_written("", "--days=soon", "10.0.0.1", code=2)
         for name in ("ca.key", "node-1.key", "tokens"):
@@ -908,12 +725,10 @@ class Surface:
                    "--http-key=outer/node-4.key", "--join-ca=outer/ca.pem")
         try:
             wait_for([node], lambda: client.ask("GET", "/readyz").status == 200, "it serves", 120)
-            if self.release in SINCE_0_5:
-                first = client.status()["certificate"]
-                expect(first["name"] and first["expires_at"] > time.time(), f"it expires: {first}")
-            if self.release in SINCE_0_11:
-                page = client.ask("GET", "/metrics").body.decode()
-                self.metric(page, "gauge", "raft_certificate_end_seconds")
+            first = client.status()["certificate"]
+            expect(first["name"] and first["expires_at"] > time.time(), f"it expires: {first}")
+            page = client.ask("GET", "/metrics").body.decode()
+            self.metric(page, "gauge", "raft_certificate_end_seconds")
         finally:
             node.stop(kill=True)
 
@@ -927,8 +742,7 @@ class Surface:
         try:
             wait_for([node.start()], lambda: node.status()["storage"] == "healing", "it heals", 120)
             self.request("GET /v1/kv/n?consistency=stale", 503, has=b'"healing"', to=node)
-            if self.release in V3:
-                self.request("GET /v1/status", 200, has=b'"healing":"', to=node)
+            self.request("GET /v1/status", 200, has=b'"healing":"', to=node)
         finally:
             node.stop(kill=True)
 
@@ -968,8 +782,8 @@ class Surface:
                 )
 
         self.check("--log-format=json", json_log)
-        self.check("a first start in a folder that has other files", beside_files, releases=OLD)
-        self.check("--token-file", tokens, releases=V1)
+        self.check("a first start in a folder that has other files", beside_files)
+        self.check("--token-file", tokens)
         self.check(
             "exit code 1 for a port in use",
             self.command,
@@ -988,7 +802,6 @@ class Surface:
             "--seconds=1",
             "--rate=50",
             "--connections=2",
-            releases=V1,
         )
         self.check(
             "exit code 0 after SIGTERM", lambda: expect(self.leader.stop() == 0, "another one")
@@ -1003,14 +816,14 @@ class Surface:
             *own,
             code=2,
         )
-        self.check("kvserver inspect", self.command, "inspect", "--data=node-1", releases=V1)
+        self.check("kvserver inspect", self.command, "inspect", "--data=node-1")
         self.follower.stop(kill=True)
-        self.check("503 healing", self.healing, releases=V2)
-        self.check("--members, --io-threads, anonymous readers", self.listed, releases=V3)
-        self.check("kvserver certificates", self.certificates, releases=V4)
-        self.check("the guards of certificates", self.certificates_with_care, releases=SINCE_0_6)
-        self.check("a warning of the next start", self.next_start, releases=SINCE_0_6)
-        self.check("--http-cert, --http-key", self.certificate_for_clients, releases=V4)
+        self.check("503 healing", self.healing)
+        self.check("--members, --io-threads, anonymous readers", self.listed)
+        self.check("kvserver certificates", self.certificates)
+        self.check("the guards of certificates", self.certificates_with_care)
+        self.check("a warning of the next start", self.next_start)
+        self.check("--http-cert, --http-key", self.certificate_for_clients)
         self.check(
             "exit code 69 for replace without a majority",
             self.command,
@@ -1019,7 +832,6 @@ class Surface:
             "--join-timeout=100ms",
             *own,
             code=69,
-            releases=V2,
         )
         self.check(
             "kvserver recover",
@@ -1028,17 +840,16 @@ class Surface:
             "--data=node-1",
             "--keep=1",
             "--yes",
-            releases=V1,
         )
         os.rename(os.path.join(self.folder, "node-1/log"), os.path.join(self.folder, "lost"))
         self.check("exit code 66 without the log", self.command, "--node=1", *own, code=66)
 
     def run(self):
-        calm = CALM + ["--allow-host=allowed.example"] * (self.release in V1)
+        calm = [*CALM, "--allow-host=allowed.example"]
         self.leader.start("--bootstrap", *calm)
         self.newcomer.start("--join=wait", *calm)
         self.flags()
-        self.check("a node that is held and then raised", self.held_and_raised, releases=V2)
+        self.check("a node with prefixes and limits", self.with_limits)
         wait_ready([self.leader])
         wait_voters(
             [
@@ -1049,51 +860,29 @@ class Surface:
         )
         for number in "123":
             self.leader.ask("PUT", "/v1/kv/list/" + number, b"v")
-        for requests in self.of(REQUESTS):
-            for line, status, more in requests:
-                name = line[:70] + "".join(
-                    f" [{k}: {v[:24]}]" for k, v in more.get("with_", {}).items()
-                )
-                self.check(name, self.request, line, status, **more)
-        for routes in self.of(FIELDS):
-            for line, names in routes.items():
-                body = self.leader.ask(*line.split()).body
-                for name in names.split():
-                    self.check(f"{line}: field {name}", lambda: self.field(json.loads(body), name))
+        for line, status, more in REQUESTS:
+            headers = "".join(f" [{k}: {v[:24]}]" for k, v in more.get("with_", {}).items())
+            self.check(line[:70] + headers, self.request, line, status, **more)
+        for line, names in FIELDS.items():
+            body = self.leader.ask(*line.split()).body
+            for name in names.split():
+                self.check(f"{line}: field {name}", lambda: self.field(json.loads(body), name))
         page = self.leader.ask("GET", "/metrics").body.decode()
-        for kinds in self.of(METRICS):
-            for kind, samples in kinds.items():
-                for sample in samples.split():
-                    self.check("metric " + sample, self.metric, page, kind, sample)
+        for kind, samples in METRICS.items():
+            for sample in samples.split():
+                self.check("metric " + sample, self.metric, page, kind, sample)
         self.watches()
         self.meanings()
         self.members()
         self.alone()
 
 
-def main(binary, release):
-    if release not in RELEASES or not os.access(binary, os.X_OK):
-        return 2, f"not checked: the releases are {' '.join(RELEASES)}, and the binary must exist"
+def main(binary):
     with scratch() as folder:
-        surface = Surface(binary, release, folder)
-        try:
-            surface.run()
-        except (Wrong, OSError) as error:
-            count = surface.kept + len(surface.broken)
-            return 1, f"NOT kept: the checks of {release} ended after {count}: {error}"
-    count = surface.kept + len(surface.broken)
-    if surface.broken:
-        return (
-            1,
-            f"NOT kept: {len(surface.broken)} of {count} checks of the surface of {release} fail",
-        )
-    return 0, f"kept: {count} of {count} checks of the surface of {release} pass"
+        surface = Surface(binary, folder)
+        surface.run()
+    return surface.trial.verdict()
 
 
 if __name__ == "__main__":
-    signal.signal(signal.SIGTERM, lambda *_: sys.exit(2))
-    code, line = (
-        main(*sys.argv[1:]) if len(sys.argv) == 3 else (2, "usage: surface.py KVSERVER RELEASE")
-    )
-    print(line)
-    sys.exit(code)
+    sys.exit(main(sys.argv[1]) if len(sys.argv) == 2 else __doc__)

@@ -1,0 +1,38 @@
+# A user's project, which library_programs.py copies beside the last release's examples and the
+# programs of its manual.
+cmake_minimum_required(VERSION 3.25)
+project(user LANGUAGES CXX)
+
+find_package(libraft REQUIRED)
+find_package(Catch2 REQUIRED)
+find_package(GTest CONFIG REQUIRED)
+
+function(program source)
+  cmake_path(GET source STEM name)
+  add_executable(${name} ${source}.cpp)
+  target_link_libraries(${name} PRIVATE ${ARGN})
+endfunction()
+
+set(examples libraft/examples)
+add_subdirectory(${examples}/ledger)
+add_subdirectory(${examples}/existing_server)
+foreach(name change_feed counter map_node rocksdb_node shards tutorial/main)
+  program(${examples}/${name} libraft::raft)
+endforeach()
+foreach(name simulate_an_upgrade tutorial/partition tutorial/simulate)
+  program(${examples}/${name} libraft::sim)
+endforeach()
+program(${examples}/drive_the_core libraft::core)
+program(${examples}/simulate_map libraft::sim libraft::raft)
+program(${examples}/simulate_rocksdb libraft::sim libraft::rocksdb)
+program(${examples}/frameworks/with_googletest libraft::sim GTest::gtest_main)
+program(${examples}/frameworks/with_catch2 libraft::sim Catch2::Catch2WithMain)
+if(Catch2_VERSION VERSION_GREATER_EQUAL 3)
+  target_include_directories(with_catch2 PRIVATE tests/support/catch3)
+endif()
+
+foreach(name readme alone groups)
+  program(manual/${name} libraft::raft)
+endforeach()
+program(manual/readme_test libraft::sim)
+program(tests/package/coroutines libraft::raft)
