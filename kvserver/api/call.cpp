@@ -19,9 +19,6 @@ constexpr std::size_t client_bytes_max = 64;
 constexpr auto sequence_max = static_cast<std::uint64_t>(std::numeric_limits<std::int64_t>::max());
 constexpr raft::Duration ttl_max = std::chrono::hours(24 * 365 * 100);
 
-// In the order of raft::ReadLevel. Leases are off in this server, so a lease read is linearizable.
-constexpr std::string_view level_names[] = {"linearizable", "lease", "stale"};
-
 // A client's name that no header can spell. It depends on the token's prefixes, since a repetition
 // gets the first reply and must not get one about keys that its token cannot reach.
 Bytes derived_client(std::vector<std::string> prefixes, std::string_view kind,
@@ -139,7 +136,8 @@ raft::Duration left_until(LogTime expires, LogTime now) {
 }
 
 void add_freshness(Response& response, const Access& access) {
-  response.add("X-KV-Consistency", level_names[static_cast<std::size_t>(access.level)]);
+  response.add("X-KV-Consistency",
+               access.level == raft::ReadLevel::stale ? "stale" : "linearizable");
   response.add("X-KV-Applied-Index", access.as_of.value_or(Index{}).value);
 }
 
@@ -220,10 +218,7 @@ Access& Call::writing(const Command& command) {
     if (prefix == nullptr) throw permit.refusal();
     if (std::ranges::find(used, *prefix) == used.end()) used.push_back(*prefix);
   }
-  raft::Session narrow = session(used);
-  if (narrow.client != access.session.client) {
-    access.former_client = std::exchange(access.session, std::move(narrow)).client;
-  }
+  access.session = session(used);
   return reading();
 }
 
@@ -246,9 +241,9 @@ std::optional<raft::Duration> Call::ttl() const {
 raft::ReadLevel Call::level() const {
   const std::string* value = text("consistency");
   if (value == nullptr) return raft::ReadLevel::linearizable;
-  const auto* const name =
-      std::find(std::begin(level_names), std::end(level_names), input::word(*value));
-  if (name != std::end(level_names)) return static_cast<raft::ReadLevel>(name - level_names);
+  const std::string name = input::word(*value);
+  if (name == "linearizable") return raft::ReadLevel::linearizable;
+  if (name == "stale") return raft::ReadLevel::stale;
   throw bad_request("consistency is linearizable or stale, for example consistency=stale");
 }
 

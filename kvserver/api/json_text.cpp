@@ -147,10 +147,8 @@ json::value parse_body(std::string_view body, json::storage_ptr memory, std::str
   if (error == json::error::too_deep)
     throw bad_request("the body is nested deeper than any request");
   if (error) {
-    const bool is_other_encoding = !is_utf8(text) || text.find('\0') != text.npos;
-    throw bad_request("the body is no JSON: " + error.message() + " at byte " +
-                      std::to_string(body.size() - text.size() + read) +
-                      (is_other_encoding ? "; save it as UTF-8" : ""));
+    throw bad_request("the body is no JSON in UTF-8: " + error.message() + " at byte " +
+                      std::to_string(body.size() - text.size() + read));
   }
   json::value value = parser.release();
   // The parser keeps the last of two fields with one name.

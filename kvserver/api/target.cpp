@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <boost/beast/core/string.hpp>
+#include <charconv>
 
 namespace kv {
 namespace {
@@ -9,13 +10,6 @@ namespace {
 constexpr std::size_t parameters_max = 128;
 
 constexpr char hex_digits[] = "0123456789ABCDEF";
-
-int hex_value(char c) {
-  if (c >= '0' && c <= '9') return c - '0';
-  if (c >= 'a' && c <= 'f') return c - 'a' + 10;
-  if (c >= 'A' && c <= 'F') return c - 'A' + 10;
-  return -1;
-}
 
 raft::Error unfit(std::string detail) { return {raft::Errc::invalid_argument, std::move(detail)}; }
 
@@ -29,10 +23,10 @@ std::optional<std::string> percent_decode(std::string_view text, Plus plus) {
   for (std::size_t at = 0; at < text.size(); ++at) {
     if (text[at] == '%') {
       if (text.size() - at < 3) return std::nullopt;
-      const int high = hex_value(text[at + 1]);
-      const int low = hex_value(text[at + 2]);
-      if (high < 0 || low < 0) return std::nullopt;
-      decoded.push_back(static_cast<char>(high << 4 | low));
+      unsigned char byte = 0;
+      const char* const end = text.data() + at + 3;
+      if (std::from_chars(end - 2, end, byte, 16).ptr != end) return std::nullopt;
+      decoded.push_back(static_cast<char>(byte));
       at += 2;
     } else {
       decoded.push_back(text[at] == '+' && plus == Plus::space ? ' ' : text[at]);

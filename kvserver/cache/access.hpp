@@ -19,10 +19,6 @@ class Access {
   // Set by the caller.
   raft::ReadLevel level = raft::ReadLevel::linearizable;
   raft::Session session;  ///< Makes a write exactly-once, unless its `client` is empty.
-  /// The session name that cluster versions 1 and 2 derive from the Idempotency-Key header. Version
-  /// 3 renames sessions, and needs the old name to recognize a retry of a write that was first sent
-  /// before the upgrade. Empty if the old name equals `session.client`.
-  raft::Bytes former_client;
   raft::Duration timeout = std::chrono::seconds(5);
   Clock::time_point begun{};    ///< The start of the timeout. If unset, time_left() sets it.
   WriteOrder* order = nullptr;  ///< Null if the client does not pipeline its writes.

@@ -11,7 +11,6 @@
 
 #include <libraft/node.hpp>
 #include "kvserver/cache/refusal.hpp"
-#include "kvserver/kv/features.hpp"
 #include "kvserver/kv/store.hpp"
 
 namespace kv {
@@ -48,10 +47,6 @@ class Backend {
   /// and client writes.
   virtual boost::asio::thread_pool& readers() = 0;
 
-  /// Whether pipelined writes are sure to take effect in the order in which they were proposed.
-  /// False while the cluster version lacks Feature::ordered_writes. The leader may then refuse
-  /// write A but accept the later write B, so that the retry of A takes effect after B.
-  virtual bool keeps_order() { return has(store().state().version, Feature::ordered_writes); }
   /// Returns this node's view of the cluster, which may be a few milliseconds old. It is called for
   /// every reply, so it must be cheap.
   virtual Position position() const = 0;

@@ -17,7 +17,6 @@
 #include <vector>
 
 #include <libraft/settings.hpp>
-#include "kvserver/kv/features.hpp"
 #include "kvserver/kv/heap.hpp"
 #include "kvserver/kv/machine.hpp"
 
@@ -196,7 +195,7 @@ asio::awaitable<void> Housekeeper::tick() {
     if (is_new_leader) awaited = backend_.status().last_index;
     if (awaited && backend_.status().applied >= *awaited) awaited.reset();
     const State state = store.state();
-    const std::uint32_t version = has(state.version, Feature::present_limit)
+    const std::uint32_t version = state.version >= writable_version
                                       ? state.version
                                       : backend_.status().membership.membership->version.machine;
     // The default size limit depends on how much data is stored: an upgraded cluster keeps its old,

@@ -6,7 +6,6 @@
 #include <utility>
 
 #include "kvserver/cache/cache.hpp"
-#include "kvserver/kv/features.hpp"
 
 namespace kv {
 namespace {
@@ -14,38 +13,8 @@ namespace {
 // The cluster forgets an active session only after this many other clients have written; see
 // raft::Session.
 constexpr std::uint64_t remembered_clients = 65'536;
-constexpr raft::Duration session_lifetime = std::chrono::hours(1);
 
 }  // namespace
-
-// Chooses the session for a write with an Idempotency-Key, so that retries are deduplicated across
-// an upgrade. The session's name is derived from that key, and cluster version 3 derives it in a
-// new way. Returns true if the write must use the old name, `access.former_client`. Before the
-// upgrade it always must. Afterwards it must only if an earlier attempt was applied under that
-// name.
-//
-// To detect such an attempt, this proposes an empty command under the old session name:
-// - If an attempt was applied, the command counts as a duplicate and gets that attempt's replies.
-// - If not, the command uses up the sequence number, so a delayed attempt cannot be applied.
-Backend::Task<bool> Cache::keeps_former_name(Access& access, const Shape& shape) {
-  const auto is_raised = [this] {
-    return has(backend_.status().version.machine, Feature::renamed_sessions);
-  };
-  if (!is_raised() && !(shape.frees_space && backend_.status().shortage)) {
-    co_await backend_.read(raft::ReadLevel::linearizable, access.time_left(), {});
-  }
-  if (!is_raised()) co_return true;
-  const State state = store_.state();
-  const raft::Duration now(static_cast<std::int64_t>(state.time));
-  if (!renamed_by_ && has(state.version, Feature::renamed_sessions)) renamed_by_ = now;
-  if (renamed_by_ && now - *renamed_by_ > session_lifetime) co_return false;
-  raft::ProposeOptions options(raft::Session(access.former_client, 1), access.time_left());
-  options.frees_space = shape.frees_space;
-  const auto applied = co_await backend_.propose(encode(Command()), std::move(options));
-  if (!applied) co_return applied.error();
-  const auto replies = decode_replies(applied->reply);
-  co_return !replies || !replies->empty();
-}
 
 // Proposes the command. This function must not suspend before it passes the command to libraft, or
 // the client's next write could be proposed first.
@@ -59,7 +28,7 @@ Backend::Task<raft::Applied> Cache::submit(Access& access, Bytes command, const 
   if (WriteOrder* const order = access.order) {
     ++order->proposed;
     ++order->unanswered;
-    if (shape.lets_next_begin && backend_.keeps_order()) order->let_next_begin();
+    if (shape.lets_next_begin) order->let_next_begin();
   }
   // A forwarded write needs a session, so that it can be resent safely if the leader fails. A write
   // received by the leader needs none: if the leader dies, the client's connection ends too.

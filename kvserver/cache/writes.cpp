@@ -8,7 +8,6 @@
 
 #include <libraft/bytes.hpp>
 #include "kvserver/cache/cache.hpp"
-#include "kvserver/kv/features.hpp"
 
 namespace kv {
 namespace {
@@ -23,27 +22,6 @@ Refusal no_room(bool has_session) {
   // still be applied.
   refusal.may_have_written = has_session;
   return refusal;
-}
-
-// Returns how many non-evictable bytes the operation may add. A key is evictable only if its ttl
-// exceeds `protected_time`. An increment is counted regardless of its ttl, because it may update an
-// existing non-evictable key.
-std::uint64_t pinned_bytes_of(const Operation& operation) {
-  const std::uint64_t cost = State::cost_of(operation.key, operation.value.size(), true);
-  switch (operation.kind) {
-    case Kind::put:
-    case Kind::touch:
-      return operation.ttl <= protected_time ? cost : 0;
-    case Kind::increment:
-      return cost;
-    case Kind::erase:
-    case Kind::get:
-    case Kind::erase_prefix:
-    case Kind::set_limit:
-    case Kind::mark_read:
-      break;
-  }
-  return 0;
 }
 
 // Throttles prefix deletions. Before it is proposed, a deletion reserves this many bytes per key
@@ -116,33 +94,22 @@ raft::Result<std::optional<Bytes>> value_at(const Bytes& key, Index index, const
 
 }  // namespace
 
-// Whether the committed cluster version supports `feature`. Checks both the store's and libraft's
-// view of that version. If true, a new command can safely use the feature: it will follow the
-// version upgrade in the log.
-bool Cache::cluster_has(Feature feature) const {
-  return has(store_.state().version, feature) || has(backend_.status().version.machine, feature);
-}
-
 Cache::Awaitable<Replies> Cache::write(Access& access, const Command& command,
                                        std::span<const Index> any_of) {
   Shape shape;
-  shape.version = version_of(command);
+  shape.version = std::max(version_of(command), writable_version);
   shape.operations = command.size();
   shape.frees_space = frees_space(command);
   for (std::size_t at = 0; at < std::min(command.size(), operations_max); ++at) {
     const Operation& operation = command[at];
     shape.increments[at] = operation.kind == Kind::increment;
     shape.is_evictable = shape.is_evictable || operation.ttl > protected_time;
-    shape.pinned_bytes += pinned_bytes_of(operation);
     if (reads_value(operation)) shape.reads.emplace_back(at, operation.key);
     if (!shape.reads.empty() || operation.kind == Kind::erase_prefix) shape.lets_next_begin = false;
   }
   if (!access.session.client.empty()) {
     shape.fingerprint = fingerprint_of(command, any_of);
-    shape.sends_fingerprint = cluster_has(Feature::fingerprints);
-    if (cluster_has(Feature::new_attempts)) {
-      shape.begun = std::max(store_.applied(), backend_.position().commit);
-    }
+    shape.begun = std::max(store_.applied(), backend_.position().commit);
   }
   Bytes bytes = shape.encode(command);
   return propose(access, std::move(bytes), std::move(shape), any_of);
@@ -151,32 +118,11 @@ Cache::Awaitable<Replies> Cache::write(Access& access, const Command& command,
 Cache::Awaitable<Replies> Cache::propose(Access& access, Bytes command, Shape shape,
                                          std::span<const Index> any_of) {
   if (!backend_.has_group()) co_await backend_.read(raft::ReadLevel::stale, access.time_left(), {});
-  // This node may not have seen the cluster upgrade that enables fingerprints (request hashes).
-  // Catch up with the leader and check the cluster version again. Skip this step if the disk is
-  // full: the node then cannot catch up, but must still forward writes.
-  if (shape.fingerprint && !shape.sends_fingerprint && !backend_.status().shortage) {
-    co_await backend_.read(raft::ReadLevel::linearizable, access.time_left(), {});
-    shape.sends_fingerprint = cluster_has(Feature::fingerprints);
-    if (shape.sends_fingerprint) command = shape.encode(decode_command(command).value());
-  }
   if (any_of.size() > 1) co_await choose_condition(access, command, shape, any_of);
-  const State state = store_.state();
-  if (has(state.version, Feature::refused_growth) || state.limit == 0) shape.pinned_bytes = 0;
-  if (!is_admitted_at_once(command, shape, state)) co_await admit(access, command, shape);
-  std::optional<Unapplied::Write> counted;
-  if (shape.pinned_bytes != 0) {
-    counted.emplace(unapplied_, shape.pinned_bytes, store_.applied().next());
-  }
-  if (!access.former_client.empty()) {
-    const auto keeps = co_await keeps_former_name(access, shape);
-    if (!keeps) throw Refusal(keeps.error(), {true, access.is_late()});
-    if (*keeps) access.session.client = access.former_client;
-  }
+  if (!is_admitted_at_once(command, shape, store_.state())) co_await admit(access, command, shape);
   const auto applied = co_await submit(access, std::move(command), shape);
   count_answer(access);
   if (!applied) throw Refusal(applied.error(), {true, access.is_late()});
-  if (counted) counted->answered(applied->id.index);
-  counted.reset();
   if (const Fingerprint first = fingerprint_in(applied->reply);
       first && first != shape.fingerprint) {
     throw Refusal(Refusal::Cause::reused,
@@ -185,12 +131,8 @@ Cache::Awaitable<Replies> Cache::propose(Access& access, Bytes command, Shape sh
   access.entry = applied->id;
   auto replies = decode_replies(applied->reply);
   if (!replies) throw refusal_of({});
-  // Empty `replies` mean that this attempt was not executed, because its session was closed.
-  // Cluster version 3 renames sessions, and keeps_former_name() closes the old session by proposing
-  // an empty command in it. A late attempt counts as a duplicate of that command.
-  //
-  // Report session_expired, since the write's outcome is unknown: another attempt may have executed
-  // it under the new session name.
+  // A stored session can remember the reply to an empty command, which closed it for a renaming.
+  // The write's outcome is unknown: another attempt may have executed it under the new name.
   if (replies->empty() && !access.session.client.empty()) {
     throw Refusal(raft::Error{raft::Errc::session_expired}, Attempt{});
   }

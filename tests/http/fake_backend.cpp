@@ -58,6 +58,7 @@ void FakeBackend::release_newest() {
 kv::Backend::Task<raft::Applied> FakeBackend::propose(kv::Bytes command,
                                                       raft::ProposeOptions with) {
   if (is_starting) co_return raft::Errc::no_leader;
+  if (with.machine_version > state.version.machine) co_return raft::Errc::version_too_old;
   const auto session = std::pair(with.session.client, with.session.sequence);
   commands.push_back(command);
   options.push_back(std::move(with));

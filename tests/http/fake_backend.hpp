@@ -41,7 +41,6 @@ class FakeBackend final : public kv::Backend {
   raft::Duration time{0};  ///< The log's.
   std::map<raft::NodeId, std::string> addresses{{{1}, "127.0.0.1:6000"}, {{2}, "127.0.0.1:6001"}};
   raft::Status state{.version = newest};
-  bool has_older_members = false;
 
   // What was asked for.
   std::vector<raft::Bytes> commands;
@@ -97,7 +96,6 @@ class FakeBackend final : public kv::Backend {
     trusted.push_back(id);
     return change();
   }
-  bool keeps_order() override { return !has_older_members; }
   raft::Status status() const override { return state; }
   raft::TransportStatus transport_status() const override { return {}; }
   raft::NodeIdentity identity() const override { return {{1}, {1, 2}, {3, 4}, {1}}; }

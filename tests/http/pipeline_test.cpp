@@ -97,26 +97,12 @@ TEST_CASE("later input does not extend the timeout of a pipelined write", "[http
   CHECK(f.proposed() == "new");
 }
 
-TEST_CASE("beside an earlier release pipelined writes run one at a time", "[http][pipeline]") {
-  Piped f;
-  f.backend.has_older_members = true;
-  f.backend.holding = true;
-  f.connection.send(put_k("a") + put_k("b"));
-  CHECK(f.held_after(1) == 1);
-  f.release_all();
-  CHECK(f.replies(2) == "201 200");
-}
-
 // Catches a write that is proposed after a later one, because it had something to wait for.
 TEST_CASE("a pipelined write is never overtaken by a later one", "[http][pipeline]") {
   Piped f;
   std::string fields;
   SECTION("while it reads which of its tags is the present one") {
     fields = "If-Match: \"7\", \"41\"\r\n";
-  }
-  SECTION("while it asks for the cluster's version") {
-    f.backend.state.version = {1, 1};
-    fields = "Idempotency-Key: a\r\n";
   }
   SECTION("while the node reads its log") { f.backend.is_starting = true; }
   f.backend.put("k", "0");  // 41

@@ -93,28 +93,22 @@ TEST_CASE("a retry is the same request however it travels", "[http][once]") {
   }
 }
 
-TEST_CASE("version 1 neither sends fingerprints nor abridges replies", "[http][once][version]") {
-  Remembering f(1);
-  f.backend.put("doc", "secret");
-  const Command touch{{Kind::touch, "doc", {}, Always{}, 60s}};
-  f.send({Method::post, "/v1/kv/doc?op=touch&ttl=60"});
-  CHECK(f.backend.commands == std::vector{encode(touch)});
-  CHECK(f.backend.remembered() == encode(Replies{{Outcome::found, {41}, "secret", 60s}}));
-  CHECK(decode_command(encode(touch, 7), 1).code() == raft::Errc::newer_format);
-}
-
-TEST_CASE("a node that has yet to hear of version 2 sends a fingerprint", "[http][once][version]") {
-  Remembering f(1);
-  f.backend.at_barrier = [&] { f.backend.state.version = {2, 2}; };
-  CHECK(f.send({Method::put, "/v1/kv/a", "1"}).status == 201);
-  CHECK(f.send({Method::put, "/v1/kv/a", "2"}).status == 422);
-}
-
-TEST_CASE("a node without space forwards a write of version 1 at once", "[http][once][version]") {
-  Remembering f(1);
-  f.backend.state.shortage = raft::Error{raft::Errc::storage_full, "no space"};
-  CHECK(f.send({Method::delete_, "/v1/kv/a"}).status == 204);
-  CHECK(f.backend.barriers == 0);
+// Catches an entry that stops every replica: below version 4, `begun` is an unknown kind.
+TEST_CASE("below version 4 every write is refused, and reads work", "[http][once][version]") {
+  Remembering f(GENERATE(1U, 2U, 3U));
+  f.backend.state.version_waits_for = "node 3 is not connected";
+  f.backend.put("a", "0");
+  for (const Write& write : std::vector<Write>{{Method::put, "/v1/kv/a", "1"},
+                                               {Method::post, "/v1/kv/a?op=incr"},
+                                               {Method::delete_, "/v1/kv/a"},
+                                               {Method::post, "/v1/batch", reading_batch}}) {
+    const Response refused = f.send(write);
+    CHECK(code(refused) == "version_too_old");
+    CHECK_THAT(refused.body, Catch::Contains("node 3"));
+  }
+  CHECK(f.serve(Method::delete_, "/v1/kv?prefix=a").status == 409);
+  CHECK(f.serve(Method::get, "/set?key=a&value=1").status == 409);
+  CHECK(f.serve(Method::get, "/v1/kv/a").body == "0");
 }
 
 TEST_CASE("a remembered reply holds no value that was read", "[http][once]") {
@@ -157,11 +151,13 @@ TEST_CASE("a retry finds its own key among the changes of a batch", "[http][once
 // Sessions and entries outlive versions of the program: a change of these bytes is a new format.
 TEST_CASE("fingerprints and remembered replies keep their bytes", "[http][once]") {
   using namespace std::string_literals;
-  Remembering f(2);
+  Remembering f(4);
   f.backend.put("k", "v");
   f.send({Method::post, "/v1/kv/k?op=touch&ttl=0"});
   const Bytes request = "\x80\xb7\x86\xfb\x25\xf3\xf3\x25\x0a"s;
-  CHECK(f.backend.commands.at(0) == "\x01"s + request + "\x04\0\0\0\0\0\0\0\0\0\x01\0\0\0\0\0k"s);
+  const Bytes begun = "\x82\x29\0\0\0\0\0\0\0"s;
+  CHECK(f.backend.commands.at(0) ==
+        "\x01"s + request + begun + "\x04\0\0\0\0\0\0\0\0\0\x01\0\0\0\0\0k"s);
   CHECK(f.backend.remembered() == request + "\x81\x29\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0"s);
 }
 

@@ -44,7 +44,7 @@ struct Limited : Fixture {
 // Catches a write that is acknowledged, and evicted by the next entry.
 TEST_CASE("an evictable key that cannot fit beside too few evictable keys is refused",
           "[http][cache][evict]") {
-  Limited f(GENERATE(2U, machine_version));
+  Limited f;
   f.store("pinned", 900'000, GENERATE(0s, 30s));
   for (const char* key : {"a", "b", "c"}) f.store(key, 20'000, 1h);
   CHECK_FALSE(f.shows_full());
@@ -67,7 +67,7 @@ TEST_CASE("an evictable key that cannot fit beside too few evictable keys is ref
 
 TEST_CASE("a full node that lags does not refuse what a deletion has made room for",
           "[http][cache][evict]") {
-  Limited f(GENERATE(2U, machine_version));
+  Limited f;
   f.store("pinned", 1'100'000);
   f.backend.apply({});
   REQUIRE(f.backend.store().state().full != 0);
@@ -78,7 +78,7 @@ TEST_CASE("a full node that lags does not refuse what a deletion has made room f
 }
 
 TEST_CASE("a cache that is full of keys in their last minute says so", "[http][cache][evict]") {
-  Limited f(GENERATE(2U, machine_version));
+  Limited f;
   f.store("soon", 990'000, 30s);
   const Response refused = f.serve(Method::put, "/v1/kv/new?ttl=1h", std::string(20'000, 'v'));
   CHECK_THAT(refused.body, Catch::Contains("last minute") && !Catch::Contains("--default-ttl"));
@@ -88,13 +88,14 @@ TEST_CASE("a cache that is full of keys in their last minute says so", "[http][c
 TEST_CASE("a node reports as its limit the one that it would put in force", "[http][cache]") {
   Fixture f({}, {.data_bytes_max = 300, .former_bytes_max = 500});
   f.backend.state.version = {1, 1};
+  f.backend.apply({{Kind::set_limit, {}, "500"}});
   CHECK(f.cache.facts().data_bytes_max == 500);
-  f.backend.state.version = {2, 2};
+  f.backend.state.version = FakeBackend::newest;
   CHECK(f.cache.facts().data_bytes_max == 300);
 }
 
 TEST_CASE("the keys of a batch must fit together", "[http][cache][evict]") {
-  Limited f(GENERATE(2U, machine_version));
+  Limited f;
   f.store("pinned", 900'000);
   f.store("a", 1000, 1h);
   const std::string rest = R"(","ttl":3600,"value":")" + std::string(60'000, 'v') + R"("})";
@@ -104,7 +105,7 @@ TEST_CASE("the keys of a batch must fit together", "[http][cache][evict]") {
 
 TEST_CASE("room that was measured is not counted on once permanent keys have taken it",
           "[http][cache][evict]") {
-  Limited f(GENERATE(2U, machine_version));
+  Limited f;
   for (int key = 0; key < 100; ++key) f.store(std::to_string(key), 10'000, 1h);
   CHECK(f.put("first", 20'000) == 201);
   CHECK(f.backend.barriers == 0);  // A cache at its limit asks the leader no more than before.
@@ -116,17 +117,16 @@ TEST_CASE("room that was measured is not counted on once permanent keys have tak
 
 TEST_CASE("a full node refuses a deadline that keeps a key, and takes one that releases it",
           "[http][cache][evict]") {
-  Limited f(GENERATE(2U, machine_version));
+  Limited f;
   f.store("pinned", 1'100'000);
   CHECK(f.serve(Method::post, "/v1/kv/pinned?op=touch&ttl=60").status == 507);
   CHECK(f.backend.commands.empty());
   CHECK(f.serve(Method::post, "/v1/kv/pinned?op=touch&ttl=120").status == 200);
 }
 
-TEST_CASE("below version 4 a write waits while those under way may fill the store",
+TEST_CASE("the machine refuses writes that those under way leave no room for",
           "[http][cache][evict]") {
-  const std::uint32_t version = GENERATE(3U, 4U);
-  Limited f(version);
+  Limited f;
   f.backend.apply({});
   const bool are_overwrites = GENERATE(false, true);
   f.backend.holding = true;
@@ -135,7 +135,7 @@ TEST_CASE("below version 4 a write waits while those under way may fill the stor
     clients.push_back(
         f.begin({Method::put, are_overwrites ? "/v1/kv/a" : target, {}, Bytes(600'000, 'v')}));
   }
-  CHECK(f.backend.commands.size() == (version == 3 ? 2 : 4));
+  CHECK(f.backend.commands.size() == 4);
   f.backend.holding = false;
   while (f.backend.held() != 0) f.backend.release_one();
   std::string statuses;
@@ -143,31 +143,6 @@ TEST_CASE("below version 4 a write waits while those under way may fill the stor
     statuses += std::to_string(f.finish(client)->response->status) + " ";
   }
   CHECK(statuses == (are_overwrites ? "201 200 200 200 " : "201 201 507 507 "));
-}
-
-// The node waits by proposing an empty command, whose outcome says nothing about the write.
-TEST_CASE("a write whose wait for others fails is not reported as perhaps applied",
-          "[http][cache][evict]") {
-  Limited f(3);
-  f.backend.holding = true;
-  std::shared_ptr<PatientClient> last;
-  for (const std::string_view target : {"/v1/kv/a", "/v1/kv/b", "/v1/kv/c"}) {
-    last = f.begin({Method::put, target, {}, Bytes(600'000, 'v')});
-  }
-  while (f.backend.commands.back() != encode(Command{})) {
-    f.backend.release_newest();
-    f.context.poll();
-  }
-  const bool is_unknown = GENERATE(false, true);
-  f.backend.failure = is_unknown ? raft::Errc::unknown_outcome : raft::Errc::no_leader;
-  f.backend.at_barrier = [&] { f.backend.failure.reset(); };
-  f.backend.holding = false;
-  f.backend.release_newest();
-  const Response response = *f.finish(last)->response;
-  CHECK(response.status == (is_unknown ? 201 : 503));
-  if (!is_unknown) CHECK(header(response, "X-KV-Applied") == "no");
-  while (f.backend.held() != 0) f.backend.release_one();
-  f.context.poll();
 }
 
 TEST_CASE("a write that the machine has refused succeeds once under the same key",
@@ -321,14 +296,15 @@ TEST_CASE("a touch and a get in a batch leave read marks", "[http][cache][evict]
 TEST_CASE("the default limit evicts nothing that version 1 has admitted", "[http][cache]") {
   const CacheLimits limits{.data_bytes_max = 300, .former_bytes_max = 500};
   State state;
-  CHECK(limits.limit_for(state, 1) == 500);
-  CHECK(limits.limit_for(state, 2) == 300);
+  CHECK(limits.limit_for(state, 4) == 300);
   state.limit = 500;
+  CHECK(limits.limit_for(state, 3) == 500);
+  CHECK(limits.limit_for(state, 4) == 300);
   state.bytes = 400;
-  CHECK(limits.limit_for(state, 2) == 500);
+  CHECK(limits.limit_for(state, 4) == 500);
   CHECK(CacheLimits{300}.limit_for(state, 1) == 300);
   state.limit = 300;
-  CHECK(limits.limit_for(state, 2) == 300);
+  CHECK(limits.limit_for(state, 4) == 300);
 }
 
 TEST_CASE("a long run of repeated requests is not taken for a restore", "[http][cache]") {

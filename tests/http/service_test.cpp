@@ -276,8 +276,7 @@ TEST_CASE("each level of reading asks for its barrier", "[http][service]") {
   CHECK(f.serve(Method::get, "/v1/kv/k?consistency=stale").body == "v");
   CHECK(f.backend.barriers == 2);
   f.backend.failure.reset();
-  CHECK(header(f.serve(Method::get, "/v1/kv/k?consistency=lease"), "X-KV-Consistency") == "lease");
-  CHECK(f.backend.barriers == 3);
+  CHECK(f.serve(Method::get, "/v1/kv/k?consistency=lease").status == 400);
 }
 
 // A node that has no room for the leader's entries does not apply them: to say that time is over

@@ -232,12 +232,10 @@ TEST_CASE("tokens with other prefixes share no Idempotency-Key", "[http][tokens]
   CHECK(client_of("all", "a3") != first);
 }
 
-// Catches a retry that is executed again because its token has gained a prefix meanwhile, or
-// because the cluster's version has risen.
+// Catches a retry that is executed again because its token has gained a prefix meanwhile.
 TEST_CASE("a retry runs once although its token's other prefixes change", "[http][tokens][once]") {
   ServerFixture f;
   f.backend.remembers_sessions = true;
-  f.backend.state.version = {3, 3};
   const auto pay = [&](const std::string& lines, const std::string& once,
                        const std::string& key = "shop/paid") {
     f.service.set_tokens(kv::Tokens::read(TokenFile(lines).path).value());
@@ -260,33 +258,10 @@ TEST_CASE("a retry runs once although its token's other prefixes change", "[http
     CHECK(pay(shop + carts, "worker:2", "carts/items").body == "1");
     CHECK(f.backend.options.back().session.client == name);
   }
-  SECTION("and an attempt under the former name is told that it is too late") {
-    CHECK(pay(shop + carts, "order-4711").body == "1");
-    f.backend.state.version = {2, 2};
-    CHECK(pay(shop + carts, "order-4711").status == 409);
-  }
-  SECTION("and a session that has begun beside older releases goes on") {
-    f.backend.state.version = {2, 2};
-    CHECK(pay(shop + carts, "worker:1").body == "1");
-    CHECK(pay(shop + carts, "order-4711").body == "2");
-    f.backend.state.version = {3, 3};
-    CHECK(pay(carts + shop, "worker:1").body == "1");
-    CHECK(pay(carts + shop, "order-4711").body == "2");
-  }
-  SECTION("and through a node that has not heard of the raise") {
-    CHECK(pay(shop + carts, "order-4711").body == "1");
-    f.backend.state.version = {2, 2};
-    f.backend.at_barrier = [&] { f.backend.state.version = {3, 3}; };
-    CHECK(pay(shop + carts, "order-4711").body == "1");
-  }
-  SECTION("at the cost of a second entry only while a former session can exist") {
+  SECTION("with one entry for each write") {
     pay(shop + carts, "first");
     pay(shop + carts, "second");
-    CHECK(f.backend.commands.size() == 4);
-    f.backend.time += std::chrono::minutes(61);
-    f.backend.put("time", "passes");
-    CHECK(pay(shop + carts, "third").body == "3");
-    CHECK(f.backend.commands.size() == 5);
+    CHECK(f.backend.commands.size() == 2);
   }
 }
 
