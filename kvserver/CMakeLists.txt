@@ -1,8 +1,8 @@
 # The store: commands and the replicated map over its engines. Knows no HTTP.
 find_package(OpenSSL REQUIRED)
 add_library(kvserver_store OBJECT
-  kv/command.cpp kv/eviction_order.cpp kv/heap.cpp kv/history.cpp kv/machine.cpp kv/records.cpp
-  kv/store.cpp kv/store_choice.cpp)
+  kv/command.cpp kv/eviction_order.cpp kv/heap.cpp kv/history.cpp kv/machine.cpp kv/old_rules.cpp
+  kv/records.cpp kv/store.cpp kv/store_choice.cpp)
 target_include_directories(kvserver_store PUBLIC ${PROJECT_SOURCE_DIR})
 target_link_libraries(kvserver_store PUBLIC raft_util_headers ${CMAKE_DL_LIBS} PRIVATE libraft_flags)
 

@@ -23,7 +23,6 @@
 #include <vector>
 
 #include <libraft/bytes.hpp>
-#include "kvserver/kv/features.hpp"
 
 namespace kv {
 namespace {
@@ -122,8 +121,7 @@ std::optional<EvictionOrder::Queue> EvictionOrder::leave(BytesView record) {
   if (value.size() < place_bytes) return std::nullopt;
   const Queue queue = value.front() == probation ? probation : proven;
   const Bytes in_queue = queue_key(value.substr(0, place_bytes), read_deadline(record).key);
-  if (has(state_.version, Feature::weighed_eviction))
-    state_.order.queued_bytes[queue] -= weight_in(value);
+  if (rules_.weighs_keys) state_.order.queued_bytes[queue] -= weight_in(value);
   map_.select(in_queue);
   map_.erase();
   --state_.order.queued[queue];
@@ -184,7 +182,7 @@ Bytes EvictionOrder::enter(const Deadline& key, std::uint64_t cost, Queue queue)
   map_.select(in_queue);
   map_.put(expires);
   ++state_.order.queued[queue];
-  if (has(state_.version, Feature::weighed_eviction)) {
+  if (rules_.weighs_keys) {
     raft::util::Writer(place).u32(static_cast<std::uint32_t>(cost));
     state_.order.queued_bytes[queue] += cost_in(place);
   }
@@ -197,14 +195,12 @@ void EvictionOrder::note_reuse(std::uint64_t cost) {
 }
 
 std::uint64_t EvictionOrder::probation_weight() const {
-  return (has(state_.version, Feature::weighed_eviction) ? state_.order.queued_bytes
-                                                         : state_.order.queued)[probation];
+  return (rules_.weighs_keys ? state_.order.queued_bytes : state_.order.queued)[probation];
 }
 
 std::uint64_t EvictionOrder::total_weight() const {
   const auto& bytes = state_.order.queued_bytes;
-  return has(state_.version, Feature::weighed_eviction) ? bytes[probation] + bytes[proven]
-                                                        : state_.expiring;
+  return rules_.weighs_keys ? bytes[probation] + bytes[proven] : state_.expiring;
 }
 
 bool EvictionOrder::is_scanning() const {

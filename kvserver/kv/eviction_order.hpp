@@ -7,8 +7,8 @@
 #include <optional>
 
 #include <libraft/ordered_map.hpp>
-#include "kvserver/kv/features.hpp"
 #include "kvserver/kv/records.hpp"
+#include "kvserver/kv/rules.hpp"
 
 namespace kv {
 
@@ -76,14 +76,12 @@ class EvictionOrder {
     std::size_t swept_ = 0;
   };
 
-  /// `map` and `state` must outlive this object.
-  EvictionOrder(raft::OrderedMap& map, State& state) : map_(map), state_(state) {}
+  /// The arguments must outlive this object.
+  EvictionOrder(raft::OrderedMap& map, State& state, const Rules& rules)
+      : map_(map), state_(state), rules_(rules) {}
 
   /// Whether the eviction queues are maintained, so that a key is queued when it is used.
-  bool is_kept() const {
-    return has(state_.version, Feature::eviction_order) &&
-           (queued() != 0 || state_.is_near_limit());
-  }
+  bool is_kept() const { return rules_.evicts_by_use && (queued() != 0 || state_.is_near_limit()); }
 
   /// Removes a key from its eviction queue. Returns that queue, or nothing if the key was not
   /// queued. `record` identifies the key's deadline record (its entry in the expiry index). That
@@ -124,9 +122,7 @@ class EvictionOrder {
   }
   /// Returns how much a key of `cost` bytes counts towards detecting a scan (a burst of new keys
   /// that are rarely reused). Cluster version 2 counts keys; later versions count bytes.
-  std::uint64_t weight_of(std::uint64_t cost) const {
-    return has(state_.version, Feature::weighed_eviction) ? cost : 1;
-  }
+  std::uint64_t weight_of(std::uint64_t cost) const { return rules_.weighs_keys ? cost : 1; }
   std::uint64_t probation_weight() const;
   std::uint64_t total_weight() const;
 
@@ -138,6 +134,7 @@ class EvictionOrder {
 
   raft::OrderedMap& map_;
   State& state_;
+  const Rules& rules_;
 };
 
 }  // namespace kv

@@ -1,4 +1,5 @@
-// The features that each cluster version adds to the cache's state machine.
+// The features that each cluster version adds to the cache's state machine. Only the formats and
+// old_rules.cpp ask for them; the machine follows its Rules.
 #pragma once
 
 #include <cstdint>
@@ -8,7 +9,6 @@ namespace kv {
 /// Each enumerator's value is the first cluster version that has the feature.
 enum class Feature : std::uint8_t {
   eviction_order = 2,  ///< Keys are evicted by usage instead of by expiry time.
-  present_limit = 2,   ///< The default data limit is lower than in version 1.
   /// An encoded command may begin with a hash (fingerprint) of the client's request.
   fingerprints = 2,
   /// The replies that a session caches for retries omit the value returned by a `get` or `touch`.
@@ -18,11 +18,6 @@ enum class Feature : std::uint8_t {
   /// Eviction examines only a limited number of keys to find rarely used ones. With this feature,
   /// if that frees too few bytes for a write, other keys are evicted too.
   certain_room = 3,
-  /// The session name for an Idempotency-Key depends only on those key prefixes of the access token
-  /// that the write uses, instead of on all of them. An Idempotency-Key of the form CLIENT:SEQUENCE
-  /// is not affected.
-  renamed_sessions = 3,
-  ordered_writes = 3,  ///< Pipelined writes are applied in the order of their proposal.
   /// The state machine enforces the data size limit: a full store refuses commands that add data.
   refused_growth = 4,
   /// The cluster executes the retry of a command that it refused for lack of space, instead of

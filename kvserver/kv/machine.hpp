@@ -10,6 +10,7 @@
 #include "kvserver/kv/eviction_order.hpp"
 #include "kvserver/kv/history.hpp"
 #include "kvserver/kv/records.hpp"
+#include "kvserver/kv/rules.hpp"
 
 namespace kv {
 
@@ -78,6 +79,7 @@ class Machine {
   enum class Use : std::uint8_t { none, first, again };
 
   void publish_state();
+  void raise_version(std::uint32_t version);
   Replies execute(const Command& command);
   bool is_short_of_room() const;
   bool has_room(std::uint64_t bytes_before, std::int64_t growth, const Command& command);
@@ -90,7 +92,7 @@ class Machine {
   bool may_remove(std::uint64_t bytes);
   bool is_above_limit() const { return state_.limit != 0 && state_.bytes > state_.limit; }
   void expire();
-  void evict_by_deadline();
+  void evict_by_deadline();  // In old_rules.cpp.
   void evict_by_use(std::span<const Operation> command);
   bool evict_from(EvictionOrder::Candidates& candidates);
   void evict_any_but(std::span<const Operation> command);
@@ -110,7 +112,8 @@ class Machine {
   raft::OrderedMap& map_;
   ChangeHistory& history_;
   State state_;
-  EvictionOrder order_{map_, state_};
+  Rules rules_ = rules_of(state_.version);
+  EvictionOrder order_{map_, state_, rules_};
   ChangedEntry entry_;  // What the present entry has changed so far.
   // Of the last find() and the last expect(); they keep their memory from call to call.
   Bytes key_;

@@ -88,6 +88,9 @@ struct State {
     return (key_overhead + key.size()) * (expires ? 2 : 1) + value_bytes;
   }
 
+  /// The least that a key with a deadline costs, for callers that have not read its value.
+  static std::uint64_t cost_min_of(BytesView key) { return cost_of(key, 0, true); }
+
   /// How many records the map has, the state's own included.
   std::uint64_t records() const {
     const std::uint64_t sweeps = order.sweep == OrderState::under_way ? 1 : 0;

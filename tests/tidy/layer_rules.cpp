@@ -117,6 +117,11 @@ std::optional<std::string> why_not_server_layer(const fs::path& file, const fs::
 
 std::optional<std::string> why_not_server(const fs::path& file, std::string_view header) {
   if (auto reason = why_not_server_layer(file, header)) return reason;
+  // A header would pass it on to the other layers.
+  const bool may_know_versions = is_below(file, "kvserver/kv") && file.extension() == ".cpp";
+  if (header == "kvserver/kv/features.hpp" && !may_know_versions) {
+    return "only the sources in kv tell old cluster versions apart";
+  }
   if (layers().contains(header.substr(0, header.find('/')))) {
     return "kvserver uses the public headers of libraft only";
   }
