@@ -32,9 +32,11 @@ void check_encoding(const Value& value, BytesView payload) {
 void check_payload(const wire::Frame& frame) {
   switch (frame.type) {
     case wire::FrameType::hello:
-      // Of a later version's hello the end is skipped.
-      if (const auto hello = decode<Hello>(frame.payload); hello && hello->version_max == 1) {
-        check_encoding(hello, frame.payload);
+      // What follows the known fields is skipped.
+      if (const auto hello = decode<Hello>(frame.payload)) {
+        Bytes again;
+        encode(*hello, again);
+        RAFT_ASSERT(frame.payload.starts_with(again));
       }
       return;
     case wire::FrameType::refused:

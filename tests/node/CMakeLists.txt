@@ -9,7 +9,7 @@ raft_test(node_test QUICK
 target_include_directories(node_test PRIVATE ${PROJECT_SOURCE_DIR}/libraft/src)
 
 raft_test(node_service_test
-  SOURCES embedding_test.cpp nodes.cpp service_test.cpp words.cpp ../support/certificates.cpp
+  SOURCES embedding_test.cpp executor_test.cpp nodes.cpp service_test.cpp words.cpp ../support/certificates.cpp
   USES libraft::raft OpenSSL::SSL)
 
 # Apart, because it changes its directory, and has the shim's functions in place of the C library's.

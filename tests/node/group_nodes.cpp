@@ -71,10 +71,13 @@ raft::Founding GroupNodes::list(const std::set<std::uint64_t>& ids) const {
 std::string GroupNodes::add(std::uint64_t through, std::uint64_t group, std::uint64_t id) {
   raft::Member member(raft::NodeId{id}, address(id));
   member.promote = true;
-  std::string why;
-  const error_code error =
-      outcome([&](auto done) { this->group(through, group).async_add_member(member, why, done); });
-  return error ? error.message() + ": " + why : std::string();
+  std::optional<raft::Result<void>> added;
+  this->group(through, group)
+      .async_add_member(member,
+                        raft::as_result([&](raft::Result<void> result) { added = result; }));
+  run_until([&] { return added.has_value(); });
+  return *added ? std::string()
+                : error_code(added->code()).message() + ": " + added->error().detail;
 }
 
 void GroupNodes::run_until(const std::function<bool()>& condition) {

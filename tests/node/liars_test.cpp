@@ -86,6 +86,7 @@ class Cluster {
   /// What a node says of itself, as anybody can hear and repeat it.
   Hello hello(std::uint64_t as, std::uint64_t boots_ahead = 0) const {
     Hello hello;
+    hello.version_max = newest_library_version;
     hello.cluster = identities_.at(1).cluster;
     hello.node = {as};
     hello.instance = {9, 9};
@@ -165,6 +166,27 @@ TEST_CASE("each lie of a stranger costs its connection and nothing else", "[node
     }
   }
   cluster.check_unharmed();
+}
+
+// Catches a second cluster, founded by a node that has lost its disk among members of an old
+// release.
+TEST_CASE("a dialler of old wire versions is refused, and postpones a bootstrap",
+          "[node][versions]") {
+  GroupNodes nodes;
+  nodes.open(1);
+  nodes.stop(1);
+  nodes.open(1);  // At a port that others can know.
+  nodes.start(1, group, ::test::bootstrap());
+  Hello hello;
+  hello.version_max = 2;
+  hello.node = {2};
+  CHECK_FALSE(Liar(nodes, 1, hello).is_welcome());
+  const auto status = [&] { return nodes.group(1, group).status(); };
+  const auto is_postponed = [&] {
+    return status().waiting_for.starts_with("the node at 127.0.0.1 to be upgraded");
+  };
+  nodes.run_until([&] { return is_postponed() || status().leader; });
+  CHECK(is_postponed());
 }
 
 // Catches writes, removals and transfers that anybody may ask for on the nodes' own port.

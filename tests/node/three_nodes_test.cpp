@@ -121,20 +121,13 @@ TEST_CASE("a refused change says why, asked of any node", "[node][cluster][membe
            status.commit >= status.membership.index;
   });
   for (const std::uint64_t asked : {1u, 2u, 3u}) {
-    std::string why = "left over";
-    std::optional<error_code> refused;
-    nodes[asked].group->async_change_membership(change, why,
-                                                [&](error_code error) { refused = error; });
+    std::optional<raft::Result<void>> refused;
+    nodes[asked].group->async_change_membership(
+        change, raft::as_result([&](raft::Result<void> result) { refused = result; }));
     nodes.run_until([&] { return refused.has_value(); });
-    CHECK(*refused == Errc::invalid_argument);
-    CHECK(why == "node 9 is not a member");
+    REQUIRE(refused->code() == Errc::invalid_argument);
+    CHECK(refused->error().detail == "node 9 is not a member");
   }
-  std::string why = "left over";
-  std::optional<error_code> done;
-  nodes[1].group->async_transfer_leadership({2}, why, [&](error_code error) { done = error; });
-  nodes.run_until([&] { return done.has_value(); });
-  CHECK_FALSE(*done);
-  CHECK(why.empty());
 }
 
 TEST_CASE("a node that waits to be added is asked who it is and promoted",
@@ -151,12 +144,12 @@ TEST_CASE("a node that waits to be added is asked who it is and promoted",
 
   raft::Member wrong = newcomer;
   wrong.id = {4};
-  std::optional<error_code> refused;
-  std::string why;
-  nodes[1].group->async_add_member(wrong, why, [&](error_code error) { refused = error; });
+  std::optional<raft::Result<void>> refused;
+  nodes[1].group->async_add_member(
+      wrong, raft::as_result([&](raft::Result<void> result) { refused = result; }));
   nodes.run_until([&] { return refused.has_value(); });
-  CHECK(*refused == Errc::conflict);
-  CHECK_THAT(why, Catch::StartsWith("node 3 answers at "));
+  REQUIRE(refused->code() == Errc::conflict);
+  CHECK_THAT(refused->error().detail, Catch::StartsWith("node 3 answers at "));
 
   std::optional<error_code> added;
   nodes[2].group->async_add_member(newcomer, [&](error_code error) { added = error; });

@@ -27,7 +27,7 @@ std::optional<Bytes> recoded(BytesView payload) {
 // A later version may append to its hello; that is skipped, so it is put back here.
 std::optional<Bytes> recoded_hello(BytesView payload) {
   std::optional<Bytes> again = recoded<Hello>(payload);
-  if (again && versions_of(payload)->max > 1) again->append(payload.substr(again->size()));
+  if (again) again->append(payload.substr(again->size()));
   return again;
 }
 

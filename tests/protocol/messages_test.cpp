@@ -81,8 +81,6 @@ TEST_CASE("what a later version appends to a hello is skipped", "[protocol][enco
   Hello hello;
   hello.node = {1};
   hello.dial = 5;
-  CHECK_FALSE(decode<Hello>(encoded(hello) + "more"));
-  hello.version_max = 2;
   CHECK(decode<Hello>(encoded(hello) + "more") == hello);
 }
 

@@ -241,10 +241,8 @@ ServiceBody RandomMessages::service_body(std::size_t kind) {
       return FoundingRequest{request_id(),
                              {number(), number()},
                              {member(positive(), Role::voter), member(positive(), Role::voter)}};
-    case 11:
-      return PlacesKnown{{{node(), {number(), number()}, {number()}, bytes(200)}}};
     default:
-      return SnapshotTurn{};
+      return PlacesKnown{{{node(), {number(), number()}, {number()}, bytes(200)}}};
   }
 }
 

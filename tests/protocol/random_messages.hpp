@@ -15,7 +15,7 @@ class RandomMessages {
   explicit RandomMessages(std::uint64_t seed) : state_(seed) {}
 
   static constexpr std::size_t message_kinds = std::variant_size_v<MessageBody>;
-  static constexpr std::size_t service_kinds = 13;  ///< Those of version 1.
+  static constexpr std::size_t service_kinds = 12;  ///< Those of version 1.
 
   /// With the body of this position in MessageBody.
   Message message(std::size_t kind);

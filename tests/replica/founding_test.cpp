@@ -363,18 +363,6 @@ TEST_CASE("a founder without a cluster adopts that of its members, if they have 
   CHECK(one.answered(answer_of(3, {2, 2}), {}, at(seconds(0))).code() == Errc::conflict);
 }
 
-// That release agrees even while it runs the group.
-TEST_CASE("a founder that has erased the group waits for a member of version 1",
-          "[replica][gathering][groups]") {
-  Gathering one(NodeId{1}, BootNumber{3}, listed(), Term{4});
-  for (int round = 0; round < 4; ++round) {
-    static_cast<void>(one.next(at(seconds(round))));
-    CHECK(
-        one.answered(answer_of(2 + static_cast<std::uint64_t>(round % 2)), {}, at(seconds(round))));
-  }
-  CHECK_FALSE(one.is_complete());
-}
-
 TEST_CASE("a node without a cluster agrees to one founder at a time, the smallest first",
           "[replica][gathering][groups]") {
   FounderChoice choice;

@@ -396,7 +396,7 @@ TEST_CASE("a member of an earlier version is refused once the cluster is raised"
   const NodeId host = members.host(GENERATE(true, false));
   Hello hello = members.hello(members.guest(host));
   CHECK_FALSE(members.judge(host, hello));
-  for (const NodeId id : members.group.ids()) members.group.node(id).outbox.version = 3;
+  for (const NodeId id : members.group.ids()) members.group.node(id).outbox.is_linked = true;
   Replica& judge = members.group.replica(host);
   REQUIRE(members.group.run_until([&] { return judge.status().version.library == 3; }));
 

@@ -25,15 +25,17 @@ struct HandTransport : Transport {
   void send(GroupId, const ServiceMessage& message) override { services.push_back(message); }
   void send_bulk(GroupId, const ServiceMessage& message) override { bulk.push_back(message); }
   void flush() override {}
-  bool is_connected(NodeId) const override { return false; }
-  std::uint32_t version_with(NodeId) const override { return version; }
+  bool is_connected(NodeId) const override { return is_linked; }
+  std::uint32_t version_with(NodeId) const override {
+    return is_linked ? newest_library_version : 0;
+  }
   bool has_room(NodeId) const override { return true; }
   bool is_proven(NodeId) const override { return proves_all; }
   void disconnect(NodeId peer, const std::string&) override { disconnected.push_back(peer); }
   void introduce(const std::string&, GroupId, std::optional<ServiceBody>,
                  util::UniqueFunction<void(Result<Introduction>)>) override {}
 
-  std::uint32_t version = 1;  ///< Of all connections.
+  bool is_linked = false;  ///< With all peers.
   bool proves_all = true;
   bool lacks_memory = false;
   std::vector<NodeId> disconnected;

@@ -222,18 +222,18 @@ TEST_CASE("a capture for a peer may throw", "[replica][snapshot]") {
 
 TEST_CASE("the default limit on entries grows with the snapshot", "[replica][snapshot]") {
   const Retention usual;
-  CHECK(log_entries_max(usual, 0) == usual.snapshot_log_entries);
-  CHECK(log_entries_max(usual, 60'000'000) == usual.snapshot_log_entries);
+  CHECK(log_entries_max(usual, 0) == 500'000);
+  CHECK(log_entries_max(usual, 60'000'000) == 500'000);
   CHECK(log_entries_max(usual, 1'000'000'000) == 7'812'500);
   Retention fixed;
   fixed.snapshot_bytes_per_entry = 0;
-  CHECK(log_entries_max(fixed, 1'000'000'000) == usual.snapshot_log_entries);
+  CHECK(log_entries_max(fixed, 1'000'000'000) == 500'000);
 }
 
 TEST_CASE("a limit on entries that a program has set is fixed", "[replica][snapshot]") {
   Retention own;
   own.snapshot_log_entries = GENERATE(0u, 1000u, 500'000u, 5'000'000u);
-  CHECK(log_entries_max(own, 1'000'000'000) == own.snapshot_log_entries);
+  CHECK(log_entries_max(own, 1'000'000'000) == *own.snapshot_log_entries);
 }
 
 TEST_CASE("a snapshot is due at the limit that has grown", "[replica][snapshot]") {
@@ -259,7 +259,7 @@ TEST_CASE("the percentage scales both limits, but not below their settings",
   CHECK(log_bytes_max(quarter, 1'000'000'000) == 250'000'000);
   CHECK(log_entries_max(quarter, 1'000'000'000) == 1'953'125);
   CHECK(log_bytes_max(quarter, 200'000'000) == quarter.snapshot_log_bytes);
-  CHECK(log_entries_max(quarter, 200'000'000) == quarter.snapshot_log_entries);
+  CHECK(log_entries_max(quarter, 200'000'000) == 500'000);
 }
 
 TEST_CASE("a snapshot is due at the percentage of the last one", "[replica][snapshot]") {

@@ -180,7 +180,7 @@ TEST_CASE("a window that a program has set is fixed", "[replica][snapshot]") {
   link.add(options);
   for (int rounds = 0; rounds < 5; ++rounds) {
     link.run_for(70ms);
-    CHECK(link.most_under_way == options.limits.snapshot_window_bytes);
+    CHECK(link.most_under_way == *options.limits.snapshot_window_bytes);
   }
 }
 

@@ -15,7 +15,7 @@ TEST_CASE("a removed member holds the version for ten more minutes", "[versions]
   const ClusterVersion held{newest_library_version, 1};
   const ClusterVersion newest{newest_library_version, 2};
   HandTransport transport;
-  transport.version = newest_library_version;
+  transport.is_linked = true;
   const std::set<NodeId> connected{holder.id};
   replica::Versions versions(own.id, own.instance, {.machine_version = 2}, transport, connected);
   Membership members;

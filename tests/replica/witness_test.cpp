@@ -408,15 +408,15 @@ TEST_CASE("a replica that starts without space for its restore votes and waits",
   t.text[t.third].is_full = true;
   t.group.heal();
   t.restart(t.third);
-  REQUIRE(t.group.run_until([&] { return t.status(t.third).storage_full; }));
+  REQUIRE(t.group.run_until([&] { return t.status(t.third).shortage.has_value(); }));
   t.restart(t.third);
-  CHECK(t.status(t.third).storage_full);
+  CHECK(t.status(t.third).shortage.has_value());
   t.take_down(t.leader);
   t.group.replica(t.third).peer_lost(t.leader);
   CHECK(t.group.leader() == t.follower);
   t.text[t.third].is_full = false;
   CHECK(t.group.run_until([&] { return t.text[t.third].content == t.expected; }));
-  CHECK_FALSE(t.status(t.third).storage_full);
+  CHECK_FALSE(t.status(t.third).shortage.has_value());
 }
 
 TEST_CASE("a state in dispute can be trusted after its start has waited for space", "[healing]") {
@@ -425,7 +425,7 @@ TEST_CASE("a state in dispute can be trusted after its start has waited for spac
   std::unique_ptr<StateMachine> machine = t.machine(t.follower);
   t.text[t.follower].is_full = true;
   t.group.restart(t.follower, t.options, std::move(machine));
-  REQUIRE(t.status(t.follower).storage_full);
+  REQUIRE(t.status(t.follower).shortage.has_value());
   t.text[t.follower].is_full = false;
   t.group.run_for(5s);
   CHECK(trust(t, t.leader, t.follower));

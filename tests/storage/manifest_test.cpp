@@ -426,10 +426,9 @@ TEST_CASE("a log opens although its new manifest lists a flushed write-ahead log
   std::atomic<bool> awaits_flush = false;
   std::atomic<bool> is_syncing = false;
   std::atomic<bool> has_changed = false;
-  const bool flushes_again = GENERATE(false, true);
   Disk disk([&](Call call, const std::string& path) {
     if (call == Call::rename && path.ends_with("/CURRENT")) has_changed = is_armed.load();
-    if (has_changed && !flushes_again && path.ends_with(".sst")) return IOStatus::NoSpace("full");
+    if (has_changed && path.ends_with(".sst")) return IOStatus::NoSpace("full");
     const bool is_wal = path.ends_with(".log");
     if (call == Call::create && is_wal) awaits_flush = is_armed && !has_changed;
     if (call == Call::sync && path.find("/MANIFEST") != path.npos) awaits_flush = false;
@@ -449,10 +448,8 @@ TEST_CASE("a log opens although its new manifest lists a flushed write-ahead log
   const int last = write_until_change(disk, *engine, folder.path());
   engine.reset();
 
-  // Release 0.5.0 lets RocksDB read the manifest itself.
-  const std::string unaided = describe(folder.path(), rocksdb::Env::Default());
-  if (flushes_again || RAFT_ROCKSDB_VERSION == 708) {
-    CHECK_THAT(unaided, Catch::Contains(flushes_again ? "level 0" : "Missing WAL"));
+  if (RAFT_ROCKSDB_VERSION == 708) {  // Without the summary, RocksDB refuses the folder.
+    CHECK_THAT(describe(folder.path(), rocksdb::Env::Default()), Catch::Contains("Missing WAL"));
   }
   CHECK(last_step(*value_of(Disk().open_log(folder.path(), true))) == last);
   CHECK(last_step(*value_of(open_log(folder.path()))) == last);

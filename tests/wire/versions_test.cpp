@@ -92,15 +92,8 @@ TEST_CASE("the bytes of an append that raises the version", "[wire][golden]") {
   CHECK(**std::get<AppendRequest>(back.body).entries.at(0)->membership() == *raised());
 }
 
-TEST_CASE("a node of version 1 is sent the bytes of version 1", "[wire][versions]") {
-  Pair pair = connected_with(1);
-  REQUIRE(pair.dialler.send({}, Message{{1}, {2}, {3}, Heartbeat{}, Duration{77}}));
-  CHECK(pair.dialler.take_output() ==
-        frame_of(1, FrameType::message, {}, Message{{1}, {2}, {3}, Heartbeat{}}));
-}
-
 // Catches a raise that reaches an old node as a plain membership, which it would acknowledge.
-TEST_CASE("what version 1 cannot express ends the connection", "[wire][versions]") {
+TEST_CASE("what the agreed version cannot express ends the connection", "[wire][versions]") {
   Pair pair = connected_with(1);
   const auto send = [&](ServiceBody body) {
     return pair.dialler.send({}, ServiceMessage{{1}, {2}, std::move(body)});
@@ -117,11 +110,27 @@ TEST_CASE("what version 1 cannot express ends the connection", "[wire][versions]
   CHECK(end.refused.value_or(Refused{Refusal::self, {}, {}, {}}).reason == Refusal::version);
 }
 
-TEST_CASE("a kind of version 2 is refused on a connection of version 1", "[wire][versions]") {
+TEST_CASE("a kind that is newer than the agreed version is refused", "[wire][versions]") {
   Pair pair = connected_with(1);
   const ServiceMessage request{{1}, {2}, VersionRequest{}};
   pair.listener.received(frame_of(1, FrameType::service, {}, request));
   CHECK(closed(pair.listener).cause == Cause::bad_frame);
+}
+
+// Catches a refusal that ends the old node, with which one upgraded node would stop a majority.
+TEST_CASE("a peer of old versions is told how to upgrade", "[wire][versions]") {
+  Hello own = hello_of({2});
+  own.version_min = own.version_max = 3;
+  Hello old = hello_of({1}, {2});
+  old.version_max = 2;
+  ConnectionMachine listener(Side::listener, own, {});
+  listener.received(hello_frame(old));
+  CHECK(closed(listener).refused ==
+        Refused{Refusal::version,
+                {},
+                {},
+                "no common wire version: this node speaks 3, the other 1 to 2; the data is intact: "
+                "stop all nodes, upgrade all, and start them again"});
 }
 
 // Catches an operator who takes "wrong checksum" for damage, and wipes one node after the other.
@@ -134,8 +143,10 @@ TEST_CASE("the hello of release aa8bf2e is recognised", "[wire][versions]") {
       "\x00\x01\x00\x00\x00\x00\x00\x00\x00\x02\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00"
       "\x00\x00\x00\x00\x00\x01\x00\x00\x00\x00\x00\x00\x00\x01\x00\x00\x00\x00\x00\x00"
       "\x00\x03\x00\x00\x00\x61\x3a\x31\x00\x00\x00\x00"sv);
-  CHECK_THAT(closed(listener).detail,
-             Catch::Contains("aa8bf2e") && Catch::Contains("stop all nodes"));
+  const Closed end = closed(listener);
+  CHECK_THAT(end.detail, Catch::Contains("aa8bf2e") && Catch::Contains("stop all nodes"));
+  REQUIRE(end.refused);
+  CHECK(end.refused->reason == Refusal::version);
 }
 
 }  // namespace raft::wire::versions_cases

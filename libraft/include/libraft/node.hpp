@@ -84,7 +84,7 @@ class Group {
   ///
   /// Commands that one thread proposes on one node take effect in the order of the calls, whatever
   /// happens to the leader. One may fail, but it is never applied after a later one, unless the
-  /// caller proposes it again. This holds once all members run release 0.3 or later.
+  /// caller proposes it again.
   template <class Token>
   auto async_propose(Bytes command, ProposeOptions options, Token&& token);
   template <class Token>
@@ -111,7 +111,8 @@ class Group {
   /// Completes with (error_code) when the new membership is committed and no longer joint.
   /// A change without MembershipChange::expected_index first waits for one that is under way.
   /// A change also waits for a member that is restoring its snapshot, if no other sound state would
-  /// remain. It ends with conflict at default_deadline, or within a second of a cancellation.
+  /// remain. One that takes the leader's vote waits until a new voter reaches the present voters.
+  /// Both waits end with conflict at default_deadline, or within a second of a cancellation.
   /// Changes that one thread asks for on one node take effect in the order of the calls, unless the
   /// earlier one ends with unknown_outcome.
   /// Errors: conflict (the other change has not ended, `expected_index` does not match, or the
@@ -120,10 +121,6 @@ class Group {
   /// default_deadline.
   template <class Token>
   auto async_change_membership(MembershipChange change, Token&& token);
-  /// The same, and `why` gets the text of an error, in place of an as_result(). It may stay empty,
-  /// must live until the completion, and must not be read before.
-  template <class Token>
-  auto async_change_membership(MembershipChange change, std::string& why, Token&& token);
 
   /// Asks the node at `member.address`, which must be up and waiting to be added, for its identity,
   /// and adds it as a learner, which becomes a voter by itself only if `member.promote` is set.
@@ -132,9 +129,6 @@ class Group {
   /// group has failed), newer_format (its libraft is too old for the cluster).
   template <class Token>
   auto async_add_member(Member member, Token&& token);
-  /// The same with `why`, as for async_change_membership.
-  template <class Token>
-  auto async_add_member(Member member, std::string& why, Token&& token);
 
   /// Completes with (error_code) when `target` leads (0: the voter that is fittest). Errors, after
   /// which the present leader continues: timed_out (after two election timeouts, or at once if
@@ -142,9 +136,6 @@ class Group {
   /// invalid_argument (it is no voter).
   template <class Token>
   auto async_transfer_leadership(NodeId target, Token&& token);
-  /// The same with `why`, as for async_change_membership.
-  template <class Token>
-  auto async_transfer_leadership(NodeId target, std::string& why, Token&& token);
 
   /// Completes with (error_code) when a snapshot of a volatile machine is on disk, or when a
   /// durable machine has made durable everything that was applied at the call. On this node only;
@@ -239,9 +230,9 @@ class Group {
   LIBRAFT_ASIO_ABI void start_propose(Done<Applied>, Bytes command, ProposeOptions options);
   LIBRAFT_ASIO_ABI void start_read(Done<>, ReadLevel level, Duration deadline,
                                    std::function<void(Index)> function);
-  LIBRAFT_ASIO_ABI void start_change(Done<>, MembershipChange change, std::string* why);
-  LIBRAFT_ASIO_ABI void start_add(Done<>, Member member, std::string* why);
-  LIBRAFT_ASIO_ABI void start_transfer(Done<>, NodeId target, std::string* why);
+  LIBRAFT_ASIO_ABI void start_change(Done<>, MembershipChange change);
+  LIBRAFT_ASIO_ABI void start_add(Done<>, Member member);
+  LIBRAFT_ASIO_ABI void start_transfer(Done<>, NodeId target);
   LIBRAFT_ASIO_ABI void start_snapshot(Done<>);
   LIBRAFT_ASIO_ABI void start_compare(Done<StateComparison>);
   LIBRAFT_ASIO_ABI void start_await_leadership(Done<Term>);

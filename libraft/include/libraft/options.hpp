@@ -63,9 +63,9 @@ struct Limits {
   /// A snapshot is written, sent and received in pieces of this size; at most 1 MiB.
   std::size_t snapshot_chunk_bytes = std::size_t{256} << 10;
   /// Snapshot bytes that a follower has asked for and not yet written: at least one chunk, at most
-  /// 1 GiB. With the default, a transfer's window grows up to this size as far as the link and the
-  /// disk keep up. Any other value is fixed; the default is not round so that 16 MiB is fixed too.
-  std::size_t snapshot_window_bytes = (std::size_t{16} << 20) - 1;
+  /// 1 GiB. Absent: a transfer's window grows up to 16 MiB, as far as the link and the disk keep
+  /// up.
+  std::optional<std::size_t> snapshot_window_bytes{};
 };
 
 /// When the log is shortened.
@@ -73,9 +73,9 @@ struct Retention {
   /// A snapshot is due when the log since the last one exceeds this, or that snapshot's size if
   /// that is larger. Each node waits for up to half as much again, so that they take turns.
   std::size_t snapshot_log_bytes = std::size_t{64} << 20;
-  /// A snapshot is also due after so many entries. The default grows with the state, as
-  /// `snapshot_bytes_per_entry` says; it is not round so that a program's own 500'000 stays fixed.
-  std::uint64_t snapshot_log_entries = 500'001;
+  /// A snapshot is also due after so many entries. Absent: 500'000, which grows with the state as
+  /// `snapshot_bytes_per_entry` says.
+  std::optional<std::uint64_t> snapshot_log_entries{};
   /// Entries kept below a snapshot, so that a follower a little behind needs no snapshot.
   std::uint64_t trailing_entries = 10'000;
   /// Log entries that a snapshot transfer still needs are kept. When they exceed this, or the
@@ -83,7 +83,7 @@ struct Retention {
   std::size_t log_hold_bytes_max = std::size_t{1} << 30;
   /// Raises `snapshot_log_entries` to one entry for so many bytes of the last snapshot, so that a
   /// large state is written less often and a restart replays more. 0: that limit is fixed. Absent:
-  /// 128 if that limit has its default, and 0 otherwise.
+  /// 128 if that limit is absent too, and 0 otherwise.
   std::optional<std::size_t> snapshot_bytes_per_entry{};
   /// How much of the last snapshot's size counts where it raises `snapshot_log_bytes` and
   /// `snapshot_log_entries`, from 10 to 100. With less, a restart replays less log, but a large
@@ -98,9 +98,8 @@ struct Integrity {
   /// All replicas hash their state at the same index and compare the digests: see
   /// StateMachine::capture_for_digest(). One that differs from the majority fails with `corrupt`,
   /// or heals, and stays out of service after a restart. A state that came from another member's
-  /// snapshot counts towards that majority only once a comparison has confirmed it, if its node
-  /// runs release 0.3 or later. If no majority agrees, all go on and report it in
-  /// Status::comparison.
+  /// snapshot counts towards that majority only once a comparison has confirmed it. If no majority
+  /// agrees, all go on and report it in Status::comparison.
   bool compare = false;
   /// By the log's clock. 0: only on Group::async_compare().
   Duration compare_every = std::chrono::hours(1);

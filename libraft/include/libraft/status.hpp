@@ -60,7 +60,7 @@ struct PeerStatus {
   bool receiving_snapshot = false;
   std::uint64_t snapshot_bytes_sent = 0;
   std::uint64_t snapshot_bytes_total = 0;
-  std::optional<MemberHealth> health{};  ///< Absent: it is silent, or runs a release before 0.3.
+  std::optional<MemberHealth> health{};  ///< Absent: it is silent, or has not reported yet.
   bool snapshot_failed = false;  ///< It needs a snapshot, and the last attempt to send one failed.
   /// Its connection broke, or it has not answered in this group for an election timeout.
   bool is_silent = false;
@@ -153,11 +153,10 @@ struct Status {
   std::uint64_t receiving_bytes = 0;  ///< Of a snapshot on its way to this node.
   std::uint64_t receiving_bytes_total = 0;
   Counters counters{};
-  bool storage_full = false;  ///< Whether there is a `shortage`.
-  ClusterVersion version{};   ///< The newest that this node knows to be committed.
+  ClusterVersion version{};  ///< The newest that this node knows to be committed.
   std::vector<MemberVersion> member_versions{};  ///< Of all members, by ascending id.
   /// The members that keep the cluster below the newest version of this node, each with the reason:
-  /// "node 2 runs version 1 (libraft 1); node 3 is not connected". Empty: there is none.
+  /// "node 2 runs version 1 (libraft 3); node 3 is not connected". Empty: there is none.
   std::string version_waits_for{};
   /// For how long, by the log's clock, the client that is remembered longest has been silent.
   Duration oldest_session{0};

@@ -7,6 +7,7 @@
 
 #include "core/succession.hpp"
 #include "replica/lifecycle/machine_state.hpp"
+#include "replica/snapshots/snapshots.hpp"
 #include "scenarios/scenarios.hpp"
 #include "sim/faults/releases.hpp"
 #include "storage/snapshot_format.hpp"
@@ -100,8 +101,8 @@ struct RestJudge {
     const std::uint64_t entries = status.last_index.next().value - status.first_index.value;
     const std::uint64_t per_entry = is_durable ? 0 : retention.snapshot_bytes_per_entry.value_or(0);
     const std::uint64_t counted_bytes = largest_bytes * retention.snapshot_log_percent / 100;
-    const std::uint64_t due =
-        std::max(retention.snapshot_log_entries, per_entry == 0 ? 0 : counted_bytes / per_entry);
+    const std::uint64_t due = std::max(replica::log_entries_max(retention, 0),
+                                       per_entry == 0 ? 0 : counted_bytes / per_entry);
     const bool is_long = entries > 2 * due + retention.trailing_entries;
     return is_long ? "more of its log than the retention allows" : nullptr;
   }

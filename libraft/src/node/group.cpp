@@ -177,8 +177,7 @@ void Group::start_read(Done<> done, ReadLevel level, Duration deadline,
       });
 }
 
-void Group::start_change(Done<> done, MembershipChange change, std::string* why) {
-  if (why != nullptr) done.why = why;
+void Group::start_change(Done<> done, MembershipChange change) {
   impl_.initiate(
       std::move(done), deadline_after({}),
       [this, change = std::move(change)](node::Call<> call, const Impl::Ticket&) mutable {
@@ -187,8 +186,7 @@ void Group::start_change(Done<> done, MembershipChange change, std::string* why)
       });
 }
 
-void Group::start_add(Done<> done, Member member, std::string* why) {
-  if (why != nullptr) done.why = why;
+void Group::start_add(Done<> done, Member member) {
   impl_.initiate(
       std::move(done), deadline_after({}),
       [this, member = std::move(member)](node::Call<> call, const Impl::Ticket& ticket) mutable {
@@ -196,8 +194,7 @@ void Group::start_add(Done<> done, Member member, std::string* why) {
       });
 }
 
-void Group::start_transfer(Done<> done, NodeId target, std::string* why) {
-  if (why != nullptr) done.why = why;
+void Group::start_transfer(Done<> done, NodeId target) {
   impl_.initiate(
       std::move(done), deadline_after({}), [this, target](node::Call<> call, const Impl::Ticket&) {
         if (impl_.is_winding_down()) {

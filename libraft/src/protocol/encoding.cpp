@@ -37,9 +37,7 @@ auto fields(Is<EntryId> auto& of) { return std::tie(of.term, of.index); }
 auto fields(Is<LogTime> auto& of) { return std::tie(of.since_founding); }
 auto fields(Is<ClusterVersion> auto& of) { return std::tie(of.library, of.machine); }
 
-auto fields(Is<Noop, Compare, WakeRequest, TimeoutNow, SnapshotTurn, VersionRequest> auto&) {
-  return std::tie();
-}
+auto fields(Is<Noop, Compare, WakeRequest, TimeoutNow, VersionRequest> auto&) { return std::tie(); }
 auto fields(Is<Command> auto& of) { return std::tie(of.client, of.sequence, of.bytes); }
 auto fields(Is<Entry> auto& of) { return std::tie(of.term, of.index, of.time, of.body); }
 auto fields(Is<HardState> auto& of) { return std::tie(of.term, of.vote, of.commit, of.lease_seen); }
@@ -454,11 +452,7 @@ class Decoder {
     get<Hello>(hello);
     if (in_.remaining() == 0) return;
     get(hello.dial);
-    if (has(hello.version_max, Feature::extensible_hello)) {
-      in_.take(in_.remaining());
-    } else if (hello.dial == 0) {
-      in_.fail();
-    }
+    in_.take(in_.remaining());
   }
 
   bool ok() const { return in_.ok(); }

@@ -13,14 +13,12 @@ enum class Feature : std::uint8_t {
   /// Members report their versions, and a command may require a minimum cluster version.
   versions = 2,
   versioned_records = 2,  ///< A stored record is flagged if it needs a newer release.
-  extensible_hello = 2,   ///< A handshake may end with fields that the receiver does not know.
   comparisons = 2,        ///< Replicas compare digests of their states.
   healing = 2,            ///< A damaged replica can fetch a snapshot from any member.
   /// Idle groups stop their own heartbeats, and rely on node-level heartbeats.
   sleep = 2,
   erasure = 2,        ///< An erased replica keeps a tombstone, and may rejoin its group.
   more_sessions = 2,  ///< Client sessions use version 2 of their limits and record format.
-  copies = 3,         ///< A digest says whether the state came from a peer's snapshot.
   /// If the replicas' states differ and no majority agrees, an operator may declare one replica's
   /// state correct.
   trust = 3,
@@ -31,8 +29,9 @@ enum class Feature : std::uint8_t {
   newcomers_apart = 3,
 };
 
-/// The library version that has none of the features above.
-inline constexpr std::uint32_t first_library_version = 1;
+/// A node refuses a peer that speaks only older wire versions. Stored data and a group's cluster
+/// version may still be older.
+inline constexpr std::uint16_t oldest_wire_version = 3;
 
 /// Whether library version `library` has the feature. Pass the version negotiated for a connection,
 /// or the newest version that a node supports. Version 0 has no features.

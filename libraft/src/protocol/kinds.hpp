@@ -52,7 +52,7 @@ template <> inline constexpr Kind kind_of<ReadRequest>{9};
 template <> inline constexpr Kind kind_of<ReadReply>{10};
 template <> inline constexpr Kind kind_of<FoundingRequest>{11};
 template <> inline constexpr Kind kind_of<PlacesKnown>{12};
-template <> inline constexpr Kind kind_of<SnapshotTurn>{13};
+// Number 13 is retired.
 template <> inline constexpr Kind kind_of<VersionRequest>{14, 2};
 template <> inline constexpr Kind kind_of<VersionReply>{15, 2};
 template <> inline constexpr Kind kind_of<CompareRequest>{16, 2};

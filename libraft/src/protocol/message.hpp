@@ -46,10 +46,9 @@ struct Health {
   Duration sync_time{0};
   Duration apply_delay{0};
 
-  /// A release that tells nothing is taken to have one.
+  /// A member that has reported nothing is taken to have one.
   bool has_machine() const { return state <= State::serving; }
-  /// It is stopping, or reaches no majority. It tells its index and withholds its state, which
-  /// release 0.3.0 takes for no report.
+  /// It is stopping, or reaches no majority. It tells its index and withholds its state.
   bool declines() const { return state == State::unknown && applied != Index{}; }
   bool can_lead() const { return has_machine() && !declines(); }
   bool operator==(const Health&) const = default;

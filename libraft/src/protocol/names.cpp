@@ -37,7 +37,6 @@ const char* name(const ReadReply&) { return "read reply"; }
 const char* name(const FoundingRequest&) { return "founding request"; }
 const char* name(const PlacesKnown&) { return "places known"; }
 
-const char* name(const SnapshotTurn&) { return "snapshot turn"; }
 const char* name(const AdmissionRequest&) { return "admission request"; }
 const char* name(const VersionRequest&) { return "version request"; }
 const char* name(const VersionReply&) { return "version reply"; }

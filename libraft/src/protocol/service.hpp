@@ -182,11 +182,6 @@ struct Chunk {
   bool operator==(const Chunk&) const = default;
 };
 
-/// Only leaders of earlier releases send this, and the receiver ignores it.
-struct SnapshotTurn {
-  bool operator==(const SnapshotTurn&) const = default;
-};
-
 /// Asks a member which versions it can run in this group. Since version 2.
 struct VersionRequest {
   bool operator==(const VersionRequest&) const = default;
@@ -288,9 +283,9 @@ struct WakeRequest {
 using ServiceBody =
     std::variant<ProposeRequest, ProposeReply, ChangeRequest, TransferRequest, ServiceReply,
                  JoinRequest, ChunkRequest, Chunk, ReadRequest, ReadReply, FoundingRequest,
-                 PlacesKnown, SnapshotTurn, VersionRequest, VersionReply, CompareRequest,
-                 DigestRequest, DigestReply, HealRequest, HealReply, AdmissionRequest,
-                 NodeHeartbeat, SleepRequest, WakeRequest>;
+                 PlacesKnown, VersionRequest, VersionReply, CompareRequest, DigestRequest,
+                 DigestReply, HealRequest, HealReply, AdmissionRequest, NodeHeartbeat, SleepRequest,
+                 WakeRequest>;
 
 struct ServiceMessage {
   NodeId from;

@@ -33,6 +33,8 @@ class TransportHandler {
   virtual void proven(const Hello& hello) = 0;
   /// A proven peer refused this node, for good or until something changes.
   virtual void refused(NodeId peer, const std::string& address, const Refused& why) = 0;
+  /// This node refused a dialler at `host` for its version, perhaps without reading who it is.
+  virtual void dialled_by_other_version(const std::string& /*host*/) {}
 
   /// The control connection to a peer came up, or a newer one replaced it. If the peer was
   /// restarted in between, lost() has been called.

@@ -67,7 +67,6 @@ Status Replica::status() const {
                      status.membership.membership->names(core_.id(), context_.self.instance);
   status.is_removed = core_.removed() || (status.failure && status.failure->code == Errc::removed);
   status.shortage = context_.shortage();
-  status.storage_full = status.shortage.has_value();
   status.version = core_.log().membership_at(core_.commit()).membership->version;
   status.member_versions = versions_.of_members(*status.membership.membership);
   status.version_waits_for = versions_.waits_for(*status.membership.membership);
@@ -111,7 +110,7 @@ Status Replica::status() const {
 void Replica::add_health(Status& status, Instant now) const {
   if (context_.has_failed() || status.member_versions.empty()) return;
   Healths all;
-  add_if_known(all, core_.id(), core_.health(), status.storage_full);
+  add_if_known(all, core_.id(), core_.health(), status.shortage.has_value());
   if (const core::Leader* leader = core_.leader_state()) {
     for (const auto& [id, peer] : leader->peers) {
       if (!peer.is_lost && !is_gone(peer, context_.options.timing, now))

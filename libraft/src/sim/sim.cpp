@@ -39,7 +39,8 @@ void fit_to_real_store(Profile& profile) {
   }
   Limits& limits = profile.group.limits;
   limits.snapshot_chunk_bytes = std::max<std::size_t>(limits.snapshot_chunk_bytes, 8 << 10);
-  limits.snapshot_window_bytes = std::max<std::size_t>(limits.snapshot_window_bytes, 16 << 10);
+  if (auto& window = limits.snapshot_window_bytes)
+    window = std::max<std::size_t>(*window, 16 << 10);
 }
 
 Options options_of(const Script& script, Options options) {

@@ -257,9 +257,6 @@ class RocksEngine::Impl {
     options.sync = true;
     if (const Result<void> done = written(db_->Write(options, &out)); !done) return done;
     syncs_->ends.acknowledged();
-    // A new manifest may list a deleted write-ahead log until the next flush; see summary.hpp.
-    // Release 0.5.0 cannot open such a database.
-    if (syncs_->ends.take_manifest_change() && has_space_to_flush()) request_flush();
     purge_erased_damage(batch);
     return {};
   }

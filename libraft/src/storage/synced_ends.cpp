@@ -130,7 +130,6 @@ void SyncedEndsWriter::changed_manifest() {
     recorded_.manifest = manifest_.synced;
     write();
   }
-  has_changed_manifest_ = true;
   sync();
 }
 

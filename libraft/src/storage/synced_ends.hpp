@@ -3,7 +3,6 @@
 // "synced" in the database folder records how far the write-ahead log and the manifest were synced.
 #pragma once
 
-#include <atomic>
 #include <cstddef>
 #include <cstdint>
 #include <optional>
@@ -60,8 +59,6 @@ class SyncedEndsWriter {
   /// Called once the file CURRENT points to the newest manifest and its folder has been synced, so
   /// that the change survives a power cut.
   void changed_manifest() RAFT_EXCLUDES(mutex_);
-  /// Whether the open database has changed its manifest since the last call.
-  bool take_manifest_change() { return has_changed_manifest_.exchange(false); }
 
  private:
   /// How much of the newest write-ahead log, or of the newest manifest, is written and synced.
@@ -73,7 +70,6 @@ class SyncedEndsWriter {
   Growing* follow(std::string_view path) RAFT_REQUIRES(mutex_);
   void write() RAFT_REQUIRES(mutex_);
 
-  std::atomic<bool> has_changed_manifest_{false};
   util::Mutex mutex_;
   FileDescriptor file_ RAFT_GUARDED_BY(mutex_);  ///< Stays open from the first begin() on.
   Growing wal_ RAFT_GUARDED_BY(mutex_);

@@ -17,7 +17,16 @@ constexpr std::uint16_t version_limit = 255;
 constexpr std::size_t reserved_bytes_max = std::size_t{64} << 10;
 
 std::string describe_versions(std::uint16_t min, std::uint16_t max) {
-  return std::to_string(min) + " to " + std::to_string(max);
+  return std::to_string(min) + (min == max ? "" : " to " + std::to_string(max));
+}
+
+/// It names no membership. One that did would end the refused node, and so a single upgraded node
+/// could stop a majority.
+Refused no_common_version(const std::string& why) {
+  return {Refusal::version,
+          {},
+          {},
+          why + "; the data is intact: stop all nodes, upgrade all, and start them again"};
 }
 
 /// An append with entries: Raft sends it again if no answer comes.
@@ -52,6 +61,9 @@ void ConnectionMachine::read_frames() {
   while (state_ == State::expects_hello || state_ == State::established) {
     const std::size_t limit = is_established() ? limits_.frame_bytes_max : limits_.hello_bytes_max;
     const Result<std::optional<Frame>> frame = reader_.next({version_, limit});
+    if (!frame && frame.code() == Errc::version_too_old) {
+      return refuse(no_common_version(frame.error().detail));
+    }
     if (!frame) return close(Closed::Cause::bad_frame, frame.error().detail);
     if (!*frame) return;
     ++frames_;
@@ -106,12 +118,9 @@ bool ConnectionMachine::agree_on_version(BytesView payload) {
   }
   const std::uint16_t highest = std::min(own_.version_max, theirs->max);
   if (highest < std::max(own_.version_min, theirs->min)) {
-    refuse({Refusal::version,
-            {},
-            {},
-            "no common wire version: this node speaks " +
-                describe_versions(own_.version_min, own_.version_max) + ", the other " +
-                describe_versions(theirs->min, theirs->max)});
+    refuse(no_common_version("no common wire version: this node speaks " +
+                             describe_versions(own_.version_min, own_.version_max) +
+                             ", the other " + describe_versions(theirs->min, theirs->max)));
     return false;
   }
   version_ = static_cast<std::uint8_t>(highest);

@@ -148,11 +148,11 @@ Result<std::optional<Frame>> FrameReader::next(const Expected& expected) {
   const Header header = read_header(unread_);
   if (const Result<void> checked = check(header, expected); !checked) return checked.error();
   if (header_checksum(unread_) != header.header_crc) {
-    return corrupt(
-        is_of_first_release(header, unread_)
-            ? "the peer runs release aa8bf2e (0.1.0-preview), which cannot share a cluster with "
-              "later ones; stop all nodes, upgrade all, and start them again: no data is lost"
-            : "a frame header with a wrong checksum");
+    if (!is_of_first_release(header, unread_))
+      return corrupt("a frame header with a wrong checksum");
+    return Error{Errc::version_too_old,
+                 "the peer runs release aa8bf2e (0.1.0-preview), which cannot share a cluster with "
+                 "later ones"};
   }
   const std::size_t frame_bytes = frame_header_bytes + header.length;
   if (unread_.size() < frame_bytes) return std::optional<Frame>();

@@ -40,7 +40,8 @@ class FrameReader {
   /// Further bytes, which must stay until keep_rest().
   void feed(BytesView bytes);
   /// The next whole frame, checked; absent until more bytes have come. `corrupt` as soon as the
-  /// bytes cannot become a valid frame; nothing can be read after that.
+  /// bytes cannot become a valid frame, and `version_too_old` for a handshake of 0.1.0-preview.
+  /// Nothing can be read after an error.
   Result<std::optional<Frame>> next(const Expected& expected);
   /// Copies the unread bytes into a buffer of its own.
   void keep_rest();

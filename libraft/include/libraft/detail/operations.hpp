@@ -100,32 +100,17 @@ auto Group::async_read(ReadLevel level, Function function, Token&& token) {
 
 template <class Token>
 auto Group::async_change_membership(MembershipChange change, Token&& token) {
-  return detail::initiate<Token>(token, this, &Group::start_change, std::move(change), nullptr);
-}
-
-template <class Token>
-auto Group::async_change_membership(MembershipChange change, std::string& why, Token&& token) {
-  return detail::initiate<Token>(token, this, &Group::start_change, std::move(change), &why);
+  return detail::initiate<Token>(token, this, &Group::start_change, std::move(change));
 }
 
 template <class Token>
 auto Group::async_add_member(Member member, Token&& token) {
-  return detail::initiate<Token>(token, this, &Group::start_add, std::move(member), nullptr);
-}
-
-template <class Token>
-auto Group::async_add_member(Member member, std::string& why, Token&& token) {
-  return detail::initiate<Token>(token, this, &Group::start_add, std::move(member), &why);
+  return detail::initiate<Token>(token, this, &Group::start_add, std::move(member));
 }
 
 template <class Token>
 auto Group::async_transfer_leadership(NodeId target, Token&& token) {
-  return detail::initiate<Token>(token, this, &Group::start_transfer, target, nullptr);
-}
-
-template <class Token>
-auto Group::async_transfer_leadership(NodeId target, std::string& why, Token&& token) {
-  return detail::initiate<Token>(token, this, &Group::start_transfer, target, &why);
+  return detail::initiate<Token>(token, this, &Group::start_transfer, target);
 }
 
 template <class Token>

@@ -10,6 +10,9 @@ inline constexpr const char* belongs_to_cluster = " already belongs to cluster "
 /// Follows a node's name in the `conflict` that refuses a membership change until that node has
 /// restored its snapshot. Peers send this text too, so it must not change.
 inline constexpr const char* is_restoring = "is restoring its state";
+/// Begins the `conflict` that refuses a membership change until a new voter could be elected.
+/// Peers send this text too.
+inline constexpr const char* no_successor = "no new voter could succeed the leader";
 /// The reason of a handshake's refusal, in TransportStatus::Peer::last_error.
 inline constexpr const char* wrong_cluster = "wrong cluster";
 /// That refusal's detail is "this is cluster ID, not ID", or ends with "none" if the refused node

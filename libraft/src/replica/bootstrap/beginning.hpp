@@ -37,6 +37,9 @@ class Beginning {
   /// it back. If this directory replaces a lost one, the group fails, unless it has other members
   /// by now.
   void claimed(const Hello& by) { bootstrap_.claimed(by); }
+  void dialled_by_other_version(const std::string& host) {
+    bootstrap_.dialled_by_other_version(host);
+  }
 
   /// The replica could not be opened: nothing more is tried, and nodes that ask are told why.
   void failed(const Error& why) { start_.failed(why); }

@@ -108,9 +108,13 @@ Result<void> Bootstrap::agree_to(NodeId founder) const {
   return ports_.choice->agree(founder, start_.now());
 }
 
+/// Whether an existing cluster may still turn out to have this node as a member.
+bool Bootstrap::is_listening() const {
+  return claimant_ || start_.now() < std::max(no_founding_before_, other_version_until_);
+}
+
 bool Bootstrap::may_found() const {
-  return is_founder() && gathering_->is_complete() && !claimant_ &&
-         start_.now() >= no_founding_before_;
+  return is_founder() && gathering_->is_complete() && !is_listening();
 }
 
 void Bootstrap::advance() {
@@ -215,6 +219,11 @@ Result<RecoveredLog> Bootstrap::found(const Gathering& founders) {
 
 std::string Bootstrap::waiting_for() const {
   if (!gathering_->is_complete()) return gathering_->missing();
+  if (start_.now() < other_version_until_) {
+    return "the node at " + other_version_at_ +
+           " to be upgraded or stopped: it dials this node with another wire version, so a cluster "
+           "may exist already";
+  }
   if (!held_by_.empty()) return "its turn: " + held_by_;
   if (start_.is_writing()) return "the disk to store the group's first entry";
   if (is_founder()) {
@@ -235,6 +244,13 @@ std::string Bootstrap::waiting_for() const {
 bool Bootstrap::follows(const Hello& caller) const {
   return !start_.failure() && agreed_to_ == std::pair(caller.instance, caller.boot) &&
          may_belong_to(caller.cluster);
+}
+
+void Bootstrap::dialled_by_other_version(const std::string& host) {
+  if (no_founding_before_ == Instant{}) return;
+  if (gathering_ && start_.now() >= other_version_until_) start_.log_wait_at = start_.now();
+  other_version_at_ = host;
+  other_version_until_ = start_.now() + other_version_quiet;
 }
 
 /// Verifies a peer's claim that this node belongs to the peer's cluster. Any client can make that
@@ -365,7 +381,7 @@ Result<void> Bootstrap::answer_founder(const FoundingRequest& request, NodeId fo
                      "directory of " +
                      own + ", which holds no data"};
   }
-  if (claimant_ || start_.now() < no_founding_before_) {
+  if (is_listening()) {
     return Error{Errc::not_leader, own + " is still checking whether a cluster exists already"};
   }
   if (const auto agreed = agree_to(founder); !agreed) return agreed;

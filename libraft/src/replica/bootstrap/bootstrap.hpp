@@ -13,6 +13,9 @@ namespace raft::replica {
 /// cluster that lists it as a member. The wait exceeds the maximum redial interval, so such a
 /// cluster has time to dial this node.
 inline constexpr Duration founding_quiet = 2 * redial_pause_max;
+/// A dialler of another wire version postpones a bootstrap for this long. Some releases pause for
+/// five seconds before they dial again.
+inline constexpr Duration other_version_quiet = std::chrono::seconds(10);
 
 class Bootstrap {
  public:
@@ -48,6 +51,9 @@ class Bootstrap {
   void claimed(const Hello& by) {
     if (!claimant_ && !by.address.empty()) claimant_ = by.address;
   }
+  /// Postpones the bootstrap of a node that listens first. The dialler may belong to the cluster in
+  /// which this node has lost its disk, and without a common wire version it cannot be asked.
+  void dialled_by_other_version(const std::string& host);
   /// Whether this node may adopt the cluster id of `caller` without verifying it. That is allowed
   /// only for the founder whose bootstrap this node has agreed to. Requires is_active().
   bool follows(const Hello& caller) const;
@@ -60,6 +66,7 @@ class Bootstrap {
   ClusterId wanted_cluster() const;
   bool may_belong_to(ClusterId cluster) const;
   Result<void> agree_to(NodeId founder) const;
+  bool is_listening() const;
   bool may_found() const;
   bool name_founders();
   void answered_gathering(const Result<Introduction>& introduction);
@@ -77,6 +84,9 @@ class Bootstrap {
   std::optional<Gathering> gathering_;
   RecoveredLog founded_on_;  ///< The initial state: empty, a backup, or the machine's own data.
   Instant no_founding_before_{};
+  /// The last dialler of another wire version, and until when it postpones the bootstrap.
+  std::string other_version_at_;
+  Instant other_version_until_{};
   /// The instance id and boot number of the node that this node has allowed to bootstrap the group.
   std::optional<std::pair<InstanceId, BootNumber>> agreed_to_;
   std::string held_by_;  ///< Why this node delays the bootstrap although all members agree.

@@ -3,7 +3,6 @@
 #include <algorithm>
 
 #include <libraft/detail/phrases.hpp>
-#include "protocol/features.hpp"
 #include "replica/members/versions.hpp"
 #include "util/assert.hpp"
 
@@ -127,11 +126,7 @@ Joiner::Outcome Joiner::answered(const Result<ServiceReply>& reply, Instant now)
 }
 
 Gathering::Gathering(NodeId self, BootNumber boot, std::vector<Member> members, Term erased_in)
-    : self_(self),
-      boot_(boot),
-      was_erased_(erased_in != Term{}),
-      members_(std::move(members)),
-      term_(erased_in) {
+    : self_(self), boot_(boot), members_(std::move(members)), term_(erased_in) {
   RAFT_ASSERT(!members_.empty());
 }
 
@@ -199,10 +194,6 @@ Result<void> Gathering::judge(const Introduction& introduction, ClusterId own) {
     return Error{Errc::conflict, "node " + to_string(asked.id) +
                                      detail::phrase::belongs_to_cluster + to_string(theirs) +
                                      ", not to " + to_string(ours)};
-  }
-  // Version 1 agrees even while it runs the group that this node has erased.
-  if (was_erased_ && !has(peer.version_max, Feature::erasure)) {
-    return Error{Errc::not_leader, "its release cannot create an erased group again"};
   }
   return {};
 }

@@ -126,7 +126,6 @@ class Gathering {
 
   const NodeId self_;
   const BootNumber boot_;
-  const bool was_erased_;
   std::vector<Member> members_;  ///< With the instances that answered last.
   ClusterId cluster_;
   Term term_;

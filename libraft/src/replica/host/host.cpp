@@ -245,7 +245,6 @@ void Host::opened(HostedGroup& group) {
   // The answer also wakes a sleeping leader, which an erased replica does not know.
   if (stopped_.erase(group.id()) > 0 || group.replica()->core().hard_state().erased) {
     for (const auto& [peer, directory] : connected_) {
-      if (!has(driver_.transport().version_with(peer), Feature::versions)) continue;
       group.receive({peer, identity_.identity()->node, VersionRequest{}}, {});
     }
   }
@@ -378,7 +377,6 @@ void Host::tell_inflows() {
 void Host::send_heartbeats(Instant now) {
   const NodeId own = identity_.identity()->node;
   for (const auto& [peer, directory] : connected_) {
-    if (!has(driver_.transport().version_with(peer), Feature::sleep)) continue;
     driver_.transport().send({}, ServiceMessage{own, peer, NodeHeartbeat{now.time_since_epoch()}});
   }
   driver_.wake();
@@ -472,6 +470,7 @@ void Host::close() {
 Hello Host::hello(Purpose purpose, NodeId target) {
   const auto identity = identity_.identity();
   Hello hello;
+  hello.version_min = oldest_wire_version;
   hello.version_max = newest_library_version;
   hello.purpose = purpose;
   hello.cluster = identity->cluster;
@@ -555,6 +554,10 @@ void Host::expelled_by(const Hello& peer, const Refused& why) {
     if (!concerns(why, replica.group())) return;
     if (is_member(replica.core(), peer.node, peer.instance)) replica.refused(peer.node, why);
   });
+}
+
+void Host::dialled_by_other_version(const std::string& host) {
+  for (const auto& [id, group] : groups_) group->dialled_by_other_version(host);
 }
 
 void Host::connected(NodeId peer, const Hello& hello) {

@@ -76,6 +76,9 @@ class HostedGroup final {
   void receive(ServiceMessage message, Replica::Reply reply);
   bool follows(const Hello& caller) const { return beginning_.follows(caller); }
   void claimed(const Hello& by) { beginning_.claimed(by); }
+  void dialled_by_other_version(const std::string& host) {
+    beginning_.dialled_by_other_version(host);
+  }
   void failed(const Error& why) { beginning_.failed(why); }
   void close();
   /// Refuses new requests and transfers leadership; pending requests continue.
@@ -145,6 +148,7 @@ class Host : public TransportHandler, public Driver {
     gatekeeper_.remember(hello, working_replicas(), true);
   }
   void refused(NodeId peer, const std::string& address, const Refused& why) override;
+  void dialled_by_other_version(const std::string& host) override;
   void connected(NodeId peer, const Hello& hello) override;
   void lost(NodeId peer) override;
   void receiving(NodeId peer, Purpose purpose) override;

@@ -45,7 +45,8 @@ Result<void> check_limits(const Limits& limits) {
         between("pending_proposals_max", limits.pending_proposals_max, 1, any),
         between("pending_reads_max", limits.pending_reads_max, 1, any),
         between("snapshot_chunk_bytes", limits.snapshot_chunk_bytes, 1, chunk_bytes_max),
-        between("snapshot_window_bytes", limits.snapshot_window_bytes, 0, std::size_t{1} << 30)}) {
+        between("snapshot_window_bytes", limits.snapshot_window_bytes.value_or(0), 0,
+                std::size_t{1} << 30)}) {
     if (!checked) return checked;
   }
   return {};

@@ -4,7 +4,6 @@
 #include <utility>
 
 #include "core/quorum.hpp"
-#include "protocol/features.hpp"
 
 namespace raft::replica {
 
@@ -99,8 +98,7 @@ void Upkeep::set_priority(std::uint32_t priority) {
   versions_.set_priority(priority);
   core_.set_campaign_delay(campaign_delay(priority, context_.options.timing));
   for (const NodeId peer : context_.connected) {
-    if (core_.knows(peer) && has(context_.ports.transport.version_with(peer), Feature::versions))
-      send_versions(peer);
+    if (core_.knows(peer)) send_versions(peer);
   }
   context_.wake();
 }

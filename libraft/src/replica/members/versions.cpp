@@ -75,7 +75,7 @@ bool Versions::ask(const Membership& membership, Instant now) {
   });
   bool has_asked = false;
   for (const Member& member : membership.members) {
-    if (member.id == id_ || !has(transport_.version_with(member.id), Feature::versions)) continue;
+    if (member.id == id_ || !transport_.is_connected(member.id)) continue;
     Peer& peer = peers_[member.id];
     if ((peer.reply && !probes_) || now < peer.ask_again_at) continue;
     ++peer.unanswered;
@@ -124,9 +124,6 @@ const VersionReply* Versions::probed(NodeId peer) const {
 
 MemberVersion Versions::of(const Member& member) const {
   if (member.id == id_) return {member.id, own_.newest, own_.accepted};
-  if (transport_.version_with(member.id) == first_library_version) {
-    return {member.id, ClusterVersion{}, ClusterVersion{}};
-  }
   const auto peer = peers_.find(member.id);
   if (peer == peers_.end()) return {member.id};
   const std::optional<VersionReply>& reply = peer->second.reply;
@@ -148,9 +145,6 @@ std::vector<MemberVersion> Versions::of_members(const Membership& membership) co
   std::vector<MemberVersion> versions;
   versions.reserve(membership.members.size());
   for (const Member& member : membership.members) {
-    // For a disconnected peer, report only its id. This check also makes it safe to build the
-    // replica's first status outside the event loop. No peer is connected at that point, so of()
-    // does not query the transport, which only the event loop may use.
     const bool is_at_hand = member.id == id_ || connected_.contains(member.id);
     versions.push_back(is_at_hand ? of(member) : MemberVersion{member.id});
   }
@@ -158,7 +152,6 @@ std::vector<MemberVersion> Versions::of_members(const Membership& membership) co
 }
 
 std::optional<std::uint32_t> Versions::priority_of(NodeId peer) const {
-  if (transport_.version_with(peer) == first_library_version) return VersionReply{}.priority;
   const auto asked = peers_.find(peer);
   if (asked == peers_.end() || !asked->second.reply) return std::nullopt;
   return asked->second.reply->priority;

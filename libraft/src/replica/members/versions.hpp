@@ -36,8 +36,7 @@ Result<void> check_version(NodeId node, ClusterVersion newest, ClusterVersion cl
 Result<void> check_version(const Hello& hello, ClusterVersion cluster);
 
 /// Tracks the versions that each member supports. A member is asked once per connection, because it
-/// may run a different release after reconnecting. A member that uses protocol version 1 cannot be
-/// asked, and is assumed to run version 1.
+/// may run a different release after reconnecting.
 class Versions {
  public:
   Versions(NodeId id, InstanceId instance, const GroupOptions& options, Transport& transport,

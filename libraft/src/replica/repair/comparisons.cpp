@@ -263,12 +263,7 @@ void Comparisons::received(NodeId from, const DigestRequest& request) {
   const bool is_stuck = std::max(health.apply_delay, health.sync_time) >=
                         4 * context_.options.timing.election_timeout;
   if (const auto own = own_digests_.find(request.index); own != own_digests_.end()) {
-    // A state copied from a peer's snapshot may share that peer's error, so its digest must not
-    // count towards a majority. Withhold such a digest from a node that lacks Feature::copies,
-    // because that node would count it.
-    const bool is_told =
-        !own->second.is_copy || has(context_.ports.transport.version_with(from), Feature::copies);
-    is_told ? answer(State::known, own->second.value, own->second) : answer(State::absent, 0);
+    answer(State::known, own->second.value, own->second);
   } else if (round_ && round_->index == request.index &&
              !round_->collected.digests.contains(core_.id())) {
     answer(State::hashing, round_->own.bytes());
@@ -399,7 +394,6 @@ std::optional<StateComparison> Comparisons::last(Instant now) const {
 }
 
 void Comparisons::send(NodeId to, ServiceBody body) {
-  if (!has(context_.ports.transport.version_with(to), Feature::comparisons)) return;
   context_.send(to, std::move(body));
   context_.ports.driver.wake(context_.options.group);
 }

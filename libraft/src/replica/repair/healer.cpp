@@ -4,7 +4,6 @@
 #include <utility>
 
 #include <libraft/detail/phrases.hpp>
-#include "protocol/features.hpp"
 
 namespace raft::replica {
 
@@ -30,9 +29,7 @@ void Healer::ask(Instant now) {
     NodeId first;
     NodeId next;
     for (const Member& member : core_.membership().membership->members) {
-      if (member.id == core_.id() ||
-          !has(context_.ports.transport.version_with(member.id), Feature::healing))
-        continue;
+      if (member.id == core_.id() || !context_.ports.transport.is_connected(member.id)) continue;
       if (!first) first = member.id;
       if (!next && member.id > search_.source) next = member.id;
     }

@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "protocol/features.hpp"
 #include "protocol/limits.hpp"
 #include "replica/bootstrap/founding.hpp"
 
@@ -14,7 +13,7 @@ std::uint8_t error_in(const Result<Applied>& result) {
   return result ? std::uint8_t{0} : static_cast<std::uint8_t>(result.code());
 }
 
-/// Returns the deadline of a forwarded request. Releases before 0.2.0 send none.
+/// Returns the deadline of a forwarded request, or the default one if the request has no expiry.
 Instant deadline_in(const Expiry& expiry, Instant now) {
   return expiry.term == Term{} ? now + default_deadline : Instant(expiry.at);
 }
@@ -101,11 +100,7 @@ void Forwarded::received(NodeId from, JoinRequest request, Reply reply) {
   Member& newcomer = request.member;
   const ClusterVersion cluster = core_.membership().membership->version;
   if (const auto fits = check_version(newcomer.id, request.newest, cluster); !fits) {
-    // Send invalid_argument instead of newer_format to a node of library version 1, which would
-    // keep retrying after newer_format.
-    const Errc code =
-        !has(request.newest, Feature::versions) ? Errc::invalid_argument : fits.code();
-    return requests_.complete(std::move(done), Error{code, fits.error().detail});
+    return requests_.complete(std::move(done), fits.error());
   }
   const Member* present = core_.membership().membership->find(newcomer.id);
   if (present != nullptr && present->instance != newcomer.instance) {

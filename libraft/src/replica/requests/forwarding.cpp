@@ -3,7 +3,6 @@
 #include <utility>
 
 #include <libraft/detail/phrases.hpp>
-#include "protocol/features.hpp"
 #include "replica/requests/requests.hpp"
 
 namespace raft::replica {
@@ -112,10 +111,6 @@ void Requests::pass_on(Ticket ticket, NodeId leader) {
   const RequestId id{context_.self.boot, ++last_question_};
   const Expiry expiry = context_.leader_clock.expiry_of(callers_.at(ticket).deadline, core_.term());
   if (auto* proposal = std::get_if<Proposal>(&request)) {
-    if (proposal->machine_version > 1 &&
-        context_.ports.transport.version_with(leader) == first_library_version) {
-      return answer(ticket, Errc::version_too_old);
-    }
     ProposeRequest& question = std::get<ProposeRequest>(message.body);
     question = {id,
                 std::exchange(proposal->command, {}),

@@ -146,10 +146,7 @@ void Sleep::wake_up(NodeId by) {
 /// Sends a WakeRequest to each peer in `to_wake_`. It does so even if this replica has failed,
 /// because sleeping peers would never notice the failure.
 void Sleep::wake_peers() {
-  for (const NodeId peer : std::exchange(to_wake_, {})) {
-    if (!has(context_.ports.transport.version_with(peer), Feature::sleep)) continue;
-    context_.send(peer, WakeRequest{});
-  }
+  for (const NodeId peer : std::exchange(to_wake_, {})) context_.send(peer, WakeRequest{});
 }
 
 }  // namespace raft::replica

@@ -39,7 +39,7 @@ void Compaction::request_durable_if_due() {
   const Index applied = core_.applied_index();
   if (applied <= from) return;
   if (sizes_.bytes_since(from) > retention_.snapshot_log_bytes ||
-      distance(from, applied) > retention_.snapshot_log_entries) {
+      distance(from, applied) > log_entries_max(retention_, 0)) {
     request_durable(applied);
   }
 }

@@ -28,12 +28,11 @@ std::uint64_t log_bytes_max(const Retention& retention, std::uint64_t snapshot_b
 std::uint64_t log_entries_max(const Retention& retention, std::uint64_t snapshot_bytes) {
   // The ratio of the two default limits, so that both grow alike.
   constexpr std::size_t usual_bytes_per_entry = 128;
-  const bool is_default = retention.snapshot_log_entries == Retention{}.snapshot_log_entries;
-  const std::size_t bytes_per_entry =
-      retention.snapshot_bytes_per_entry.value_or(is_default ? usual_bytes_per_entry : 0);
-  if (bytes_per_entry == 0) return retention.snapshot_log_entries;
-  return std::max(retention.snapshot_log_entries,
-                  counted_bytes(retention, snapshot_bytes) / bytes_per_entry);
+  const std::uint64_t entries = retention.snapshot_log_entries.value_or(500'000);
+  const std::size_t bytes_per_entry = retention.snapshot_bytes_per_entry.value_or(
+      retention.snapshot_log_entries ? 0 : usual_bytes_per_entry);
+  if (bytes_per_entry == 0) return entries;
+  return std::max(entries, counted_bytes(retention, snapshot_bytes) / bytes_per_entry);
 }
 
 /// A snapshot of this node's machine while its file is written.

@@ -33,11 +33,11 @@ inline TransferLimits transfer_limits(const GroupOptions& options) {
   TransferLimits transfer;
   transfer.chunk_bytes = static_cast<std::uint32_t>(
       std::clamp<std::size_t>(limits.snapshot_chunk_bytes, 1, chunk_bytes_max));
-  const std::uint64_t window =
-      std::max<std::uint64_t>(limits.snapshot_window_bytes, transfer.chunk_bytes);
-  const bool grows = limits.snapshot_window_bytes == Limits{}.snapshot_window_bytes;
+  constexpr std::size_t grown_window_bytes = std::size_t{16} << 20;
+  const std::uint64_t window = std::max<std::uint64_t>(
+      limits.snapshot_window_bytes.value_or(grown_window_bytes), transfer.chunk_bytes);
   const std::uint64_t first = std::min(4 * transfer.chunk_bytes, chunk_bytes_max);
-  transfer.window = {grows ? first : window, window};
+  transfer.window = {limits.snapshot_window_bytes ? window : first, window};
   transfer.retry = options.timing.snapshot_retry;
   transfer.patience = options.timing.snapshot_patience;
   return transfer;

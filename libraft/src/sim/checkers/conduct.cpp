@@ -122,13 +122,8 @@ void Conduct::restarts(GroupId group, const std::function<void()>& start) {
   start();
   const bool has_told = answers_->contains(ServiceBody(VersionReply{}).index());
   answers_.reset();
-  replica::Host& host = node_.process->host();
-  const auto listens = [&](const auto& peer) {
-    return has(host.driver().transport().version_with(peer.first), Feature::versions);
-  };
-  require(
-      has_told || !world_.works(node_.id, group) || std::ranges::none_of(host.connected(), listens),
-      group, "V30", "starts a group again, and tells no peer");
+  require(has_told || !world_.works(node_.id, group) || node_.process->host().connected().empty(),
+          group, "V30", "starts a group again, and tells no peer");
 }
 
 // --- peers with a member's id but a different data directory ---

@@ -25,11 +25,9 @@ constexpr Duration busy_pause_max = milliseconds(4);
 constexpr std::uint64_t skipped_percent = 2;
 constexpr std::uint64_t skipped_max = 100;
 
-/// A leader knows the deadline of a forwarded command only from version 2 on, and only as exactly
-/// as the clocks run.
+/// A leader knows the deadline of a forwarded command only as exactly as the clocks run.
 bool keeps_deadlines(const Profile& profile) {
-  return !profile.has(Fault::drift) && !profile.has(Fault::clock_jump) &&
-         !profile.has(Fault::upgrade);
+  return !profile.has(Fault::drift) && !profile.has(Fault::clock_jump);
 }
 
 bool is_certainly_not_applied(Errc code) {

@@ -416,11 +416,7 @@ void Inquiries::check_order(NodeId node, const Pipeline& line) {
   for (const Command& command : line.commands) {
     const std::optional<Index> index = world_.executed_at(command.bytes, group_);
     if (!index) continue;
-    // A leader of an earlier version knows no chains, so it may log a command after it has refused
-    // the one before.
-    constexpr std::uint32_t first_with_chains = 3;
-    const ClusterVersion version = checkers_.log().membership_at(*index).membership->version;
-    if (*index < newest && version.library >= first_with_chains) {
+    if (*index < newest) {
       return require(false, "D12", node,
                      "has a caller's command applied at " + to_string(*index) +
                          ", and an earlier one at " + to_string(newest));

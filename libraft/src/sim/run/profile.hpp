@@ -39,7 +39,8 @@ struct Profile {
   std::uint64_t read_percent = 35;
   Duration inquiry_pause{0};  ///< The mean between two calls of other kinds; 0: none is made.
 
-  /// With Fault::upgrade: libraft's version in the earlier release, if the subject allows it.
+  /// With Fault::upgrade: the version of libraft that the earlier release holds, if the subject
+  /// allows it.
   std::uint32_t earlier_library = newest_library_version;
 
   /// More directories are lost than the cluster can bear: it need not recover.

@@ -10,6 +10,7 @@
 #include <utility>
 
 #include "replica/host/options_check.hpp"
+#include "replica/snapshots/snapshots.hpp"
 #include "sim/report/trace_text.hpp"
 #include "sim/run/settings.hpp"
 #include "sim/test_cluster/fault_injector.hpp"
@@ -29,7 +30,7 @@ Subject with_version(Subject subject, const TestOptions& options) {
 /// taken, and a requested snapshot discards no entries.
 bool never_compacts(const Retention& retention) {
   return retention.trailing_entries == Retention{}.trailing_entries &&
-         retention.snapshot_log_entries > retention.trailing_entries &&
+         replica::log_entries_max(retention, 0) > retention.trailing_entries &&
          retention.snapshot_log_bytes >= Retention{}.snapshot_log_bytes;
 }
 

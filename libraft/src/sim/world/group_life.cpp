@@ -193,16 +193,9 @@ Checkers::View GroupLife::view() const {
   return {node_.id, replica()->core(), std::as_const(node_.ledger).view(id_), watched_log_};
 }
 
-// An earlier libraft cannot read the records of a later version.
 Result<void> GroupLife::open() {
   if (!machine_opened_) return machine_opened_;
   started_at_ = world_.now();
-  if (const std::uint32_t library = world_.release_of(node_).library; node_.old_since) {
-    const Result<RecoveredLog> log = watched_log_.recover();
-    if (log && log->version().library > library) {
-      return Error{Errc::newer_format, "the log has records of a newer format"};
-    }
-  }
   return hosted_.open();
 }
 
@@ -486,7 +479,7 @@ void GroupLife::renamed(const std::string& from, const std::string& to) {
   const Retention& retention = hosted_.options().retention;
   const Bytes* const file = node_.disk->files().look_at(to);
   if (file != nullptr && !world_.profile().is_durable && storage::parse_snapshot_name(to, id_) &&
-      replica::log_entries_max(retention, file->size()) > retention.snapshot_log_entries) {
+      replica::log_entries_max(retention, file->size()) > replica::log_entries_max(retention, 0)) {
     world_.effects().reach("the limit on entries grows");
     if (retention.snapshot_log_percent < 100) {
       world_.effects().reach("the limit on entries grows by a percentage");

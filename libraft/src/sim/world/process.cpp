@@ -26,7 +26,6 @@ class Process::WatchedHost final : public replica::Host {
   Hello hello(Purpose purpose, NodeId target) override {
     Hello own = Host::hello(purpose, target);
     process_.conduct_.greets(own);
-    own.version_max = static_cast<std::uint16_t>(world_.release_of(process_.node_).library);
     return own;
   }
 
@@ -247,7 +246,7 @@ Result<void> Process::start_group(GroupId id, const Founding& founding) {
     options.founding.from_store = false;
   }
   options.priority = priority_of(world_.profile(), node_.id);
-  // An earlier libraft is this one, with an older hello and held at its version.
+  // An earlier libraft is this one, held at its version.
   if (!options.hold_version) options.hold_version = world_.release_of(node_);
   options.machine_version = world_.release_of(node_).machine;
   const GroupLife::Parts parts{world_, node_, *host_, thread_, worker_, ended_runs_};

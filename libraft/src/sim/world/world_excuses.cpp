@@ -10,10 +10,7 @@
 namespace raft::sim {
 namespace {
 
-// A node of libraft's version 1 that asks to join is refused with invalid_argument.
-bool means_too_old(const Error& why) {
-  return why.code == Errc::newer_format || why.code == Errc::invalid_argument;
-}
+bool means_too_old(const Error& why) { return why.code == Errc::newer_format; }
 
 }  // namespace
 

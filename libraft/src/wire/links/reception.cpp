@@ -155,6 +155,10 @@ void Reception::closed(Connection& connection, const Ending& ending) {
   }
   log(ending.kind() + connection.remote_host(),
       "connection from " + connection.remote() + " ended: " + ending.text);
+  const std::optional<Refused>& refused = ending.verdict->refused;
+  if (refused && refused->reason == Refusal::version && !ending.refused_by_peer()) {
+    environment_.handler().dialled_by_other_version(connection.remote_host());
+  }
 }
 
 Reception::Newcomers::iterator Reception::find(const Connection& connection) {
