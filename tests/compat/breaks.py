@@ -13,6 +13,7 @@ from releases import ROOT
 # `symptom` is a part of the program's failure, and `step` a part of its upgrade step.
 Break = collections.namedtuple("Break", "test program symptom step")
 BREAKS = [
+    Break("surface", "GET /v1/kv/spelled?consistency=lease", "400", "`consistency=lease` gets"),
 ]
 TESTS = ("surface", "library", "clients")
 

@@ -345,6 +345,8 @@ class Surface:
         given = [f"--{name}={value}" for name, (_, value) in FLAGS.items() if value]
         for flag in given + SPELLINGS:
             self.check(flag, self.command, "--check-config", "--node=1", flag)
+        self.check("the settings of docker run", self.command, "--check-config", "--node=1",
+                   "--bootstrap", "--advertise-http=127.0.0.1:6001", KVSERVER_HTTP="0.0.0.0:6000")
         backup = FIXTURES / "b8cf9d4" / "memory.backup"
         for name, words, code in (
             ("inspect --help", ["inspect", "--help"], 0),
