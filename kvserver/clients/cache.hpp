@@ -11,6 +11,7 @@
 #include <boost/beast.hpp>
 #include <boost/property_tree/json_parser.hpp>
 #include <cctype>
+#include <charconv>
 #include <chrono>
 #include <condition_variable>
 #include <cstdint>
@@ -108,12 +109,12 @@ inline std::optional<std::string> parameter_in(const std::string& query, const s
   if (found == query.npos) return std::nullopt;
   std::string value;
   for (auto at = found + name.size() + 1; at < query.size() && query[at] != '&'; ++at) {
-    if (query[at] == '%') {
-      value += static_cast<char>(std::strtol(query.substr(at + 1, 2).c_str(), nullptr, 16));
+    auto byte = static_cast<unsigned char>(query[at]);
+    if (byte == '%' && at + 2 < query.size()) {
+      std::from_chars(&query[at + 1], &query[at + 3], byte, 16);
       at += 2;
-    } else {
-      value += query[at];
     }
+    value += static_cast<char>(byte);
   }
   return value;
 }
@@ -134,9 +135,17 @@ inline Duration parse_duration(std::string text) {
     sum += number * (unit_is("ms") || unit_is("mil") ? 1
                      : unit_is("m")                  ? 60'000
                      : unit_is("h")                  ? 3'600'000
+                     : unit_is("d")                  ? 86'400'000
+                     : unit_is("w")                  ? 604'800'000
                                                      : 1000);
   }
   return Duration(static_cast<Duration::rep>(std::min(sum, 600'000.0)));
+}
+
+inline bool is_loopback(const std::string& host) {
+  error_code error;
+  const auto address = asio::ip::make_address(host, error);
+  return error ? boost::beast::iequals(host, "localhost") : address.is_loopback();
 }
 
 // A network error. `is_refusal` means that the TLS handshake failed, so the node read no request.
@@ -386,15 +395,19 @@ struct Name {
   std::uint64_t sequence = 0;
   Clock::time_point written;
 
+  static Name random() {
+    std::random_device random;
+    Name name{std::to_string(random()), 0, {}};
+    for (int part = 0; part < 3; ++part) name.id += "-" + std::to_string(random());
+    return name;
+  }
+
+  // The cluster expires a session after an hour without a write.
+  bool is_usable() const {
+    return !id.empty() && Clock::now() - written <= std::chrono::minutes(30);
+  }
+
   std::string next_idempotency_key() {
-    // Start a new session after 30 idle minutes. The cluster expires a session after an hour
-    // without a write.
-    if (id.empty() || Clock::now() - written > std::chrono::minutes(30)) {
-      std::random_device random;
-      id = std::to_string(random());
-      for (int part = 0; part < 3; ++part) id += "-" + std::to_string(random());
-      sequence = 0;
-    }
     written = Clock::now();
     return id + ":" + std::to_string(++sequence);
   }
@@ -404,7 +417,11 @@ struct Credentials {
   std::string token;
   TlsFiles files;
   MakeConnection tls;  // Created when the first https URL is used.
-  bool prefers_tls() const { return !files.ca.empty() || !files.cert.empty(); }
+
+  // Whether HOST:PORT without a scheme means https.
+  bool prefers_tls(const std::string& host) const {
+    return !files.ca.empty() || !files.cert.empty() || (!token.empty() && !is_loopback(host));
+  }
 };
 
 class Admission;
@@ -444,7 +461,7 @@ struct Shared {
     idle.push_back(std::move(item));
   }
 
-  std::mutex mutex;  // Guards the non-atomic fields below, and Cache::nodes.
+  mutable std::mutex mutex;  // Guards the non-atomic fields below, and Cache::nodes.
   std::optional<Credentials> credentials;
   pid_t owner = 0;  // The process that owns the fields below. Used to detect a fork().
   std::vector<Link> idle_links;
@@ -538,6 +555,9 @@ class Cache {
     std::string token_file{};   // KV_TOKEN_FILE, a file that contains only the token.
     Duration patience{10'000};  // For how long a call is retried.
     Duration timeout{2'000};    // The server's deadline for one attempt.
+    // Whether a result counts only with kvserver's header X-Raft-Node. Turn this off only if your
+    // program identifies the server in another way, as kvctl does.
+    bool checks_server = true;
   };
 
   enum class Applied { no, unknown, yes };
@@ -554,6 +574,7 @@ class Cache {
     std::string key;
     std::string value;
     Index index = 0;  // The log index of the key's last change.
+    bool is_pinned = false;
   };
 
   struct Operation {
@@ -565,6 +586,8 @@ class Cache {
     std::optional<Duration> ttl{};  // For put, incr and touch.
     // If set, the key must have last changed at this log index. 0 requires that the key is absent.
     std::optional<Index> cas{};
+    std::optional<bool> pin{};  // Whether the key is safe from eviction until it expires.
+    bool keeps_ttl = false;     // In place of `ttl`: the key keeps its deadline and its pin.
   };
 
   struct Result {
@@ -610,7 +633,6 @@ class Cache {
   // Do not read, change or copy the fields below while another thread is calling this Cache.
   std::vector<Node> nodes{};  // Requests are sent to the first node.
   Options options{};
-  cache_detail::Shared shared_{};  // Internal. It is public so that Cache stays an aggregate.
 
   // Creates a client and validates its options and the files they specify. A client created without
   // open() validates them on its first call.
@@ -619,6 +641,17 @@ class Cache {
     cache.options = std::move(given);
     cache.prepare();
     for (const Node& node : cache.nodes) cache.route_to(node);
+    return cache;
+  }
+
+  // Returns a client for one node, with this client's options and credentials. It does not read
+  // the token again, since that may have come from a pipe.
+  Cache for_node(const Node& node) const {
+    Cache cache;
+    cache.nodes = {node};
+    cache.options = options;
+    const std::lock_guard lock(shared_.mutex);
+    cache.shared_.credentials = shared_.credentials;
     return cache;
   }
 
@@ -667,9 +700,10 @@ class Cache {
     return std::chrono::seconds(std::stoll(seconds));
   }
 
-  // Stores `value` under `key`. `query` holds extra URL parameters, such as "ttl=60".
+  // Stores `value` under `key`. `query` holds extra URL parameters, such as "ttl=60&pin=true".
+  // A failed condition, or "ttl=keep" for an absent key, is an Error with the status 412.
   void set(const std::string& key, const std::string& value, const std::string& query = "") {
-    send(Verb::put, key, query, value);
+    request(on_key(Verb::put, key, query, value));
   }
 
   void erase(const std::string& key) { send(Verb::delete_, key); }
@@ -718,7 +752,7 @@ class Cache {
     Response response = send(Verb::get, key, query);
     if (response.result_int() == 404) return std::nullopt;
     const Index index = index_of(succeeded(response, Verb::get));
-    return Entry{key, std::move(response.body()), index};
+    return Entry{key, std::move(response.body()), index, response["X-KV-Pin"] == "true"};
   }
 
   // Writes the value only if the key was last changed at log index `index`. An `index` of 0
@@ -762,7 +796,8 @@ class Cache {
           cache_detail::parse_json(request({Verb::get, "/v1/kv", all + after}).body());
       if (!first) first = number_in(page, "index");
       for (const auto& [unnamed, item] : page.get_child("items")) {
-        visit({text_in(item, "key"), text_in(item, "value"), number_in(item, "change_index")});
+        visit({text_in(item, "key"), text_in(item, "value"), number_in(item, "change_index"),
+               text_in(item, "pin") == "true"});
       }
       after = page.count("next") != 0 ? "&after=" + text_in(page, "next") : "";
     } while (!after.empty());
@@ -827,8 +862,10 @@ class Cache {
       if (!value) {
         value = compute();
         const std::string condition = cache_detail::parameter_in(query, "cas") ? "" : "cas=0&";
+        // The server would take a conditional write with a short ttl for a lock, and pin it.
+        const std::string pin = cache_detail::parameter_in(query, "pin") ? "" : "pin=false&";
         // If another client has set the key meanwhile, return that newer value instead.
-        if (send(Verb::put, key, condition + query, *value).result_int() == 412) {
+        if (send(Verb::put, key, condition + pin + query, *value).result_int() == 412) {
           value = get(key).value_or(*value);
         }
       }
@@ -987,33 +1024,37 @@ class Cache {
     std::string lock = "fill/" + key;
     Response response;
     try {
-      response = send(Verb::put, lock, "cas=0&ttl=30", "1");
+      response = send(Verb::put, lock, "cas=0&pin=true&ttl=30", "1");
     } catch (const Error& error) {
       if (error.status != 403) throw;
       // The access token may be restricted to a key prefix, so retry with a lock name that starts
       // with `key`.
       lock = key + ".fill-lock";
-      response = send(Verb::put, lock, "cas=0&ttl=30", "1");
+      response = send(Verb::put, lock, "cas=0&pin=true&ttl=30", "1");
     }
     if (response.result_int() != 412) {
       return Entry{lock, "1", index_of(succeeded(response, Verb::put))};
     }
-    send(Verb::get, lock, "wait=2s&index=" + std::string(response["X-Raft-Index"]));
+    await_release(lock, std::string(response["X-Raft-Index"]));
     return std::nullopt;
+  }
+
+  // Waits with a long poll. If the node refuses that, as when its watches are used up, polls.
+  void await_release(const std::string& lock, const std::string& index) {
+    try {
+      exchange(on_key(Verb::get, lock, "wait=2s&index=" + index), Duration(0));
+    } catch (const Error&) {
+      for (int polls = 0; polls < 10; ++polls) {
+        std::this_thread::sleep_for(Duration(200));
+        if (!get(lock)) return;
+      }
+    }
   }
 
   // Releases the lock, unless it has expired and another client has acquired it.
   void unlock(const Entry& lock) {
     try {
-      Index index = lock.index;
-      while (send(Verb::delete_, lock.key, "cas=" + std::to_string(index)).result_int() == 412) {
-        // The lock key has changed, but this client may still hold the lock: clients of earlier
-        // releases increment the key while they wait. If the key's creation index is unchanged,
-        // this client is still the holder.
-        const Response response = send(Verb::get, lock.key);
-        if (response["X-KV-Create-Index"] != std::to_string(lock.index)) return;
-        index = index_of(response);
-      }
+      send(Verb::delete_, lock.key, "cas=" + std::to_string(lock.index));
     } catch (const Error&) {
       // Ignore the error, because the lock expires anyway.
     }
@@ -1052,14 +1093,24 @@ class Cache {
     const auto left = [&] { return patience + kind.wait.value_or(Duration(0)) - since(begun); };
     Link link = shared_.take(shared_.idle_links);
     Name name = kind.is_keyed ? shared_.take(shared_.idle_names) : Name{};
-    std::string idempotency_key = kind.is_keyed ? name.next_idempotency_key() : "";
+    std::string idempotency_key = name.is_usable() ? name.next_idempotency_key() : "";
     Error reported("");
     Applied applied = Applied::no;
-    bool is_first = true, may_reconnect = true;
+    bool is_first = true, may_reconnect = true, may_rename = true;
     for (std::size_t untrusted = 0;;) {
       const auto [node, count] = node_in_use();
       const Limits limits = limits_of(kind, is_first && count > 1 ? patience : Duration(0), left());
-      Outcome outcome = attempt(link, route_to(node), call, idempotency_key, kind, limits);
+      const Route route = route_to(node);
+      // Each attempt to open takes a new name, so that a late one cannot revive a name in use.
+      const bool is_opening = kind.is_keyed && idempotency_key.empty();
+      if (is_opening) name = Name::random();
+      Outcome outcome = is_opening ? attempt(link, route, opening_of(call),
+                                             name.next_idempotency_key(), kind, limits)
+                                   : attempt(link, route, call, idempotency_key, kind, limits);
+      if (is_opening && outcome.response) {
+        idempotency_key = name.next_idempotency_key();
+        continue;
+      }
       const bool has_streamed = outcome.stage == Stage::streaming;
       if (outcome.response) {
         if (has_streamed && call.path == "/v1/watch") leave(node);
@@ -1069,12 +1120,12 @@ class Cache {
       const Error& failure = outcome.failure;
       // The session has expired, and no earlier attempt can have been applied. So it is safe to
       // retry under a new client name.
-      if (failure.code == "session_expired" && applied == Applied::no && name.sequence > 1) {
-        name.id.clear();
-        idempotency_key = name.next_idempotency_key();
+      if (failure.code == "session_expired" && applied == Applied::no &&
+          std::exchange(may_rename, false)) {
+        idempotency_key.clear();
         continue;
       }
-      if (kind.is_write) applied = std::max(applied, failure.applied);
+      if (kind.is_write && !is_opening) applied = std::max(applied, failure.applied);
       const bool may_repeat = kind.is_keyed || applied == Applied::no;
       if (outcome.was_closed && may_repeat && std::exchange(may_reconnect, false)) continue;
       is_first = false;
@@ -1091,14 +1142,35 @@ class Cache {
           sleep(pause, call.stop)) {
         continue;
       }
-      // Do not reuse the session (`name`) if this failed write may have been applied or may be
-      // applied later. Do not reuse it after a failed first write either, because the cluster may
-      // never have created the session.
-      if (applied != Applied::no || name.sequence == 1) name = {};
+      if (is_opening || failure.code == "session_expired") name = {};
       finish(std::move(link), std::move(name),
              is_outage ? std::optional(reported.detail) : std::nullopt);
       throw concluded(reported, kind.is_write, applied);
     }
+  }
+
+  // Returns the write that opens a name for `call`. Its condition never holds. The cluster executes
+  // number 1 of a name again once it has forgotten the name, so no real write may have that number.
+  static Call opening_of(const Call& call) {
+    constexpr Index never = (Index{1} << 53) - 1;
+    Call opening{Verb::delete_, call.path, "cas=" + std::to_string(never)};
+    if (call.path == "/v1/batch") {
+      Operation erasure{Operation::erase, first_key_in(call.body)};
+      erasure.cas = never;
+      opening = {Verb::post, call.path, "", "[" + json_of(erasure) + "]"};
+    }
+    for (const auto& header : call.headers) {
+      if (boost::beast::iequals(header.first, "Authorization")) opening.headers.push_back(header);
+    }
+    opening.stop = call.stop;
+    return opening;
+  }
+
+  // The caller's token may write this key. Any key serves for a batch that the server will refuse.
+  static std::string first_key_in(const std::string& batch) {
+    const Json operations = document_in(batch);
+    const std::string key = operations.empty() ? "" : text_in(operations.front().second, "key");
+    return key.empty() ? "-" : key;
   }
 
   // Chooses the timeouts of one attempt. They are shortened for a quick failover only if `patience`
@@ -1172,6 +1244,7 @@ class Cache {
     outcome.stage = Stage::sent;
     connection->send(bytes);
     Response response = connection->receive([&](Response& partial) {
+      check_server(partial);
       if (call.method == Verb::head) return false;
       if (!call.receive || partial.result_int() != 200) return true;
       if (std::exchange(outcome.stage, Stage::streaming) == Stage::sent) {
@@ -1187,6 +1260,16 @@ class Cache {
       connection.reset();
     }
     return response;
+  }
+
+  // Another server, such as a proxy with a page of its own, cannot vouch for a value, a miss or a
+  // write.
+  void check_server(const Response& response) const {
+    const unsigned status = response.result_int();
+    const bool is_result = status / 100 == 2 || status == 404 || status == 410 || status == 412;
+    if (!options.checks_server || !is_result || response.count("X-Raft-Node") != 0) return;
+    throw cache_detail::Broken("a response with the status " + std::to_string(status) +
+                               " is not from a kvserver: it lacks the header X-Raft-Node");
   }
 
   static Kind kind_of(const Call& call) {
@@ -1232,6 +1315,7 @@ class Cache {
     const bool waits = call.timeout || call.path == "/v1/batch" || call.path == "/v1/watch" ||
                        has_prefix(call.path, "/v1/kv");
     std::string query = call.query;
+    const std::string pin = take_short_pin(query);
     if (waits && ("&" + query).find("&timeout=") == query.npos) {
       query = "timeout=" + text_of(timeout) + (query.empty() ? "" : "&") + query;
     }
@@ -1239,11 +1323,25 @@ class Cache {
     request.set("Host", authority(route.host, route.port));
     if (!route.token.empty()) request.set("Authorization", "Bearer " + route.token);
     if (!idempotency_key.empty()) request.set("Idempotency-Key", idempotency_key);
+    if (!pin.empty()) request.set("X-KV-Pin", pin);
     for (const auto& [name, value] : call.headers) request.set(name, value);
     if (call.method != Verb::get || !call.body.empty()) request.content_length(call.body.size());
     std::ostringstream head;
     head << request.base();
     return head.str() + call.body;
+  }
+
+  // Removes `pin` from the query and returns its value, if it declines or lasts at most a minute.
+  // Below cluster version 5 that needs no pin, and a server of 0.13.0 ignores the header.
+  static std::string take_short_pin(std::string& query) {
+    const std::string pin = cache_detail::parameter_in(query, "pin").value_or("");
+    const std::size_t at = ("&" + query).find("&pin=" + pin);
+    const Duration ttl =
+        cache_detail::parse_duration(cache_detail::parameter_in(query, "ttl").value_or(""));
+    const bool is_short = ttl > Duration(0) && ttl <= std::chrono::minutes(1);
+    if (at == query.npos || (pin != "false" && (pin != "true" || !is_short))) return "";
+    query.erase(at, ("pin=" + pin + "&").size());
+    return pin;
   }
 
   // Initializes the client before a call. The environment and the token file are read only the
@@ -1282,11 +1380,12 @@ class Cache {
     cache_detail::Credentials& credentials = *shared_.credentials;
     const std::size_t mark = node.host.find("://");
     const bool has_scheme = mark != std::string::npos;
-    const bool is_tls = has_scheme ? has_prefix(node.host, "https:") : credentials.prefers_tls();
     const std::size_t slash = std::min(node.port.find('/'), node.port.size());
     Route route;
     route.host = node.host.substr(has_scheme ? mark + 3 : 0);
     if (has_prefix(route.host, "[")) route.host = route.host.substr(1, route.host.size() - 2);
+    const bool is_tls =
+        has_scheme ? has_prefix(node.host, "https:") : credentials.prefers_tls(route.host);
     route.port = node.port.substr(0, slash);
     route.path = node.port.substr(slash);
     route.url = (is_tls ? "https://" : "http://") + authority(route.host, route.port) + route.path;
@@ -1384,13 +1483,15 @@ class Cache {
     throw concluded(error, writes(method), error.applied);
   }
 
+  // Returns an empty document for other text than JSON, such as a proxy's error page.
+  static Json document_in(const std::string& text) try {
+    return cache_detail::parse_json(text);
+  } catch (const boost::property_tree::json_parser_error&) {
+    return {};
+  }
+
   static Error error_in(const Response& response, const std::string& origin) {
-    Json problem;
-    try {
-      problem = cache_detail::parse_json(response.body());
-    } catch (const boost::property_tree::json_parser_error&) {
-      // The body is not JSON. Proxies and health checks respond in plain text.
-    }
+    const Json problem = document_in(response.body());
     const std::string code = text_in(problem, "code");
     const std::string detail = cache_detail::bytes_in(problem, "detail")
                                    .value_or(cache_detail::trimmed(response.body().substr(0, 500)));
@@ -1422,6 +1523,9 @@ class Cache {
   }
 
   static std::string json_of(const Operation& operation) {
+    if (operation.ttl && operation.keeps_ttl) {
+      throw std::invalid_argument("an operation has either a ttl or keeps_ttl");
+    }
     const char* const names[] = {"get", "put", "delete", "incr", "touch"};
     std::string json = R"({"op":")" + std::string(names[operation.kind]) + R"(","key_base64":")" +
                        cache_detail::to_base64(operation.key) + '"';
@@ -1430,6 +1534,8 @@ class Cache {
     }
     if (operation.kind == Operation::incr) json += R"(,"by":)" + std::to_string(operation.by);
     if (operation.ttl) json += R"(,"ttl":")" + text_of(*operation.ttl) + '"';
+    if (operation.keeps_ttl) json += R"(,"ttl":"keep")";
+    if (operation.pin) json += *operation.pin ? R"(,"pin":true)" : R"(,"pin":false)";
     if (operation.cas) json += R"(,"cas":)" + std::to_string(*operation.cas);
     return json + "}";
   }
@@ -1467,4 +1573,6 @@ class Cache {
   static bool has_prefix(const std::string& text, const char* prefix) {
     return text.rfind(prefix, 0) == 0;
   }
+
+  cache_detail::Shared shared_;
 };

@@ -1,4 +1,4 @@
-// The conformance suite's driver for cache.hpp: see README.md. tests/cpp_client adds three calls.
+// The conformance suite's driver for cache.hpp: see README.md. tests/cpp_client adds four calls.
 #include <sys/wait.h>
 
 #include <atomic>
@@ -110,6 +110,16 @@ std::string stop_watch(Cache& cache, const std::string& prefix, Cache::Index fro
   return bytes(value);
 }
 
+// Pins a key in a batch, rewrites it with its deadline, and answers what each kind of read shows.
+std::string pin_in_batch(Cache& cache, const std::string& key) {
+  const auto put = Cache::Operation::put;
+  cache.batch({{.kind = put, .key = key, .ttl = std::chrono::hours(1), .pin = true}});
+  cache.batch({{.kind = put, .key = key, .value = "kept", .keeps_ttl = true}});
+  const Cache::Entry entry = cache.entry(key).value();
+  return bytes(entry.value) + number(entry.is_pinned) + number(cache.list(key).at(0).is_pinned) +
+         number(cache.ttl(key).value() <= std::chrono::hours(1));
+}
+
 Cache open(const Words& words) {
   const auto text = [&](std::size_t at) { return decoded(words.at(at)); };
   Cache::Options options{text(2), text(3), text(4), text(5), text(6)};
@@ -195,6 +205,9 @@ std::string answer_to(Driver& driver, const Words& words) {
     return bytes(cache.get(text(1)));
   } else if (call == "set") {
     cache.set(text(1), text(2), ttl(words.at(3)));
+  } else if (call == "pin") {
+    const std::string pin = words.at(4) == "1" ? "pin=true&" : "pin=false&";
+    cache.set(text(1), text(2), pin + ttl(words.at(3)));
   } else if (call == "delete") {
     cache.erase(text(1));
   } else if (call == "incr") {
@@ -238,6 +251,8 @@ std::string answer_to(Driver& driver, const Words& words) {
     return count_on_threads(cache, text(1), std::stoi(words.at(2)));
   } else if (call == "fork") {
     return count_after_fork(cache, text(1));
+  } else if (call == "pinned") {
+    return pin_in_batch(cache, text(1));
   } else if (call == "stop") {
     return stop_watch(cache, text(1), std::stoull(words.at(2)));
   } else {
