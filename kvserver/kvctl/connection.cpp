@@ -71,6 +71,7 @@ Cache open_cache(const Arguments& arguments) {
   }
   options.patience = arguments.duration("patience").value_or(options.patience);
   options.timeout = arguments.duration("timeout").value_or(options.timeout);
+  options.checks_server = false;  // request() and check_sender() identify the server.
   try {
     return Cache::open(options);
   } catch (const std::invalid_argument& error) {

@@ -17,9 +17,7 @@ bool has_foreign_answer(Cache& server, const Cache::Call& call) try {
 }  // namespace
 
 Cache client_for(const Cache::Node& node, const Cache& all) {
-  Cache cache{{node}, all.options};
-  // Reuse the loaded credentials, since they may come from a pipe, which can be read only once.
-  cache.shared_.credentials = all.shared_.credentials;
+  Cache cache = all.for_node(node);
   cache.options.patience = {};
   return cache;
 }
