@@ -329,6 +329,7 @@ def test_a_later_certificate_of_a_ca_file_is_read_or_explained(node: Node) -> No
 
     for saved, cause in ((later.encode("utf-8-sig"), ""),
                          (b"\n# The next CA\n" + later.replace("\n", "\r\n").encode(), ""),
+                         (textwrap.indent(later, "# ").encode(), ""),
                          (b"\n" + later.encode("utf-8-sig"), "byte order mark"),
                          (later.encode("utf-16"), "UTF-16"),
                          (later.encode("utf-16-be"), "UTF-16"),
