@@ -17,7 +17,7 @@ add_library(kvserver_http STATIC EXCLUDE_FROM_ALL
   cache/read_marks.cpp cache/reads.cpp cache/scheduler.cpp cache/watchers.cpp cache/writes.cpp
   http/client.cpp http/client_socket.cpp http/http_server.cpp http/io_loop.cpp http/pipeline.cpp http/problem.cpp
   http/request_reader.cpp http/response.cpp http/session.cpp http/silence.cpp http/tls.cpp http/tls_filter.cpp
-  input/lines.cpp input/paths.cpp input/values.cpp
+  input/base64.cpp input/characters.cpp input/lines.cpp input/paths.cpp input/values.cpp
   legacy/converter.cpp
   process/bench.cpp process/caretaker.cpp process/cores.cpp process/data_folder.cpp process/find_cluster.cpp process/offline.cpp process/options.cpp
   process/joining.cpp process/next_start.cpp process/replacing.cpp process/shutdown.cpp process/system.cpp
@@ -76,7 +76,7 @@ add_subdirectory(clients)
 
 # kvctl is one unit, so that the client's headers are read once. It mostly waits, and -O1 is enough.
 add_executable(kvctl
-  input/lines.cpp input/values.cpp
+  input/base64.cpp input/characters.cpp input/lines.cpp input/values.cpp
   kvctl/arguments.cpp kvctl/backup.cpp kvctl/cluster.cpp kvctl/connection.cpp kvctl/import.cpp
   kvctl/keys.cpp kvctl/listed_key.cpp kvctl/main.cpp kvctl/output.cpp kvctl/replacement.cpp
   kvctl/requests.cpp kvctl/status.cpp)

@@ -1,19 +1,18 @@
 #include "kvserver/api/json_text.hpp"
 
-#include <openssl/evp.h>
-
 #include <algorithm>
 #include <array>
 #include <boost/json/parser.hpp>
 #include <boost/json/serialize.hpp>
 #include <boost/json/serializer.hpp>
-#include <boost/locale/utf.hpp>
 #include <charconv>
 #include <cmath>
 
 #include <libraft/settings.hpp>
 #include "kvserver/api/target.hpp"
 #include "kvserver/http/problem.hpp"
+#include "kvserver/input/base64.hpp"
+#include "kvserver/input/characters.hpp"
 #include "kvserver/input/lines.hpp"
 #include "kvserver/input/values.hpp"
 #include "kvserver/kv/command.hpp"
@@ -24,26 +23,6 @@ namespace {
 namespace json = boost::json;
 using raft::Bytes;
 using raft::BytesView;
-
-bool is_utf8(BytesView bytes) {
-  namespace utf = boost::locale::utf;
-  for (auto at = bytes.begin(); at != bytes.end();) {
-    if (!utf::is_valid_codepoint(utf::utf_traits<char>::decode(at, bytes.end()))) return false;
-  }
-  return true;
-}
-
-unsigned char* bytes_at(std::string& text, std::size_t at) {
-  return reinterpret_cast<unsigned char*>(text.data() + at);
-}
-
-void append_base64(std::string& text, BytesView bytes) {
-  const std::size_t at = text.size();
-  text.resize(at + (bytes.size() + 2) / 3 * 4 + 1);  // OpenSSL ends it with a zero.
-  ::EVP_EncodeBlock(bytes_at(text, at), reinterpret_cast<const unsigned char*>(bytes.data()),
-                    static_cast<int>(bytes.size()));
-  text.pop_back();
-}
 
 void append_string(std::string& text, BytesView bytes) {
   json::serializer serializer;
@@ -59,32 +38,13 @@ void append_string(std::string& text, BytesView bytes) {
 
 void append_bytes(std::string& text, std::string_view name, BytesView bytes) {
   text.append("\"").append(name);
-  if (is_utf8(bytes)) return append_string(text.append("\":"), bytes);
-  append_base64(text.append("_base64\":\""), bytes);
+  if (input::is_utf8(bytes)) return append_string(text.append("\":"), bytes);
+  input::append_base64(text.append("_base64\":\""), bytes);
   text.push_back('"');
 }
 
 void append_number(std::string& text, std::string_view name, std::uint64_t number) {
   text.append(",\"").append(name).append("\":").append(std::to_string(number));
-}
-
-std::optional<Bytes> from_base64(BytesView given) {
-  Bytes text(given.substr(0, given.find_last_not_of('=') + 1));
-  const std::size_t padding = given.size() - text.size();
-  const bool is_padded_well = padding == 0 || (padding <= 2 && given.size() % 4 == 0);
-  if (!is_padded_well || text.size() % 4 == 1 || text.find('=') != text.npos) return std::nullopt;
-  std::replace(text.begin(), text.end(), '-', '+');
-  std::replace(text.begin(), text.end(), '_', '/');
-  // OpenSSL takes whole groups of four only. It skips blanks at both ends, which shows in its
-  // count.
-  const std::size_t size = text.size() * 6 / 8;
-  text.append((4 - text.size() % 4) % 4, 'A');
-  Bytes bytes(text.size() / 4 * 3, '\0');
-  const int count =
-      ::EVP_DecodeBlock(bytes_at(bytes, 0), bytes_at(text, 0), static_cast<int>(text.size()));
-  if (count != static_cast<int>(bytes.size())) return std::nullopt;
-  bytes.resize(size);
-  return bytes;
 }
 
 const json::value* member_of(const json::object& object, std::string_view name) {

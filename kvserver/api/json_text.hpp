@@ -10,6 +10,7 @@
 #include <string_view>
 
 #include <libraft/types.hpp>
+#include "kvserver/input/base64.hpp"
 
 namespace kv {
 
@@ -18,8 +19,7 @@ namespace kv {
 void append_bytes(std::string& text, std::string_view name, raft::BytesView bytes);
 /// Appends a comma and a member.
 void append_number(std::string& text, std::string_view name, std::uint64_t number);
-/// With or without padding, in the usual alphabet or that for URLs. Absent: it is no base64.
-std::optional<raft::Bytes> from_base64(raft::BytesView given);
+using input::from_base64;
 
 /// Null: there is no such member, or its value is null.
 const boost::json::value* member_of(const boost::json::object& object, std::string_view name);

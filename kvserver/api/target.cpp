@@ -4,12 +4,12 @@
 #include <boost/beast/core/string.hpp>
 #include <charconv>
 
+#include "kvserver/input/characters.hpp"
+
 namespace kv {
 namespace {
 
 constexpr std::size_t parameters_max = 128;
-
-constexpr char hex_digits[] = "0123456789ABCDEF";
 
 raft::Error unfit(std::string detail) { return {raft::Errc::invalid_argument, std::move(detail)}; }
 
@@ -84,15 +84,7 @@ std::optional<Target> split_target(std::string_view target) {
 }
 
 std::string printable(std::string_view bytes, std::size_t length_max) {
-  std::string text;
-  for (const char c : bytes.substr(0, length_max)) {
-    const auto byte = static_cast<unsigned char>(c);
-    if (byte >= 0x20 && byte < 0x7f) {
-      text.push_back(c);
-    } else {
-      text += {'\\', 'x', hex_digits[byte >> 4], hex_digits[byte & 15]};
-    }
-  }
+  std::string text = input::escaped(bytes.substr(0, length_max), input::Kept::ascii);
   if (bytes.size() > length_max) text += "...";
   return text;
 }

@@ -2,9 +2,9 @@
 
 #include <algorithm>
 #include <array>
-#include <boost/beast/core/detail/base64.hpp>
 #include <boost/json/parse.hpp>
 
+#include "kvserver/input/base64.hpp"
 #include "kvserver/kvctl/failure.hpp"
 
 namespace kvctl {
@@ -20,13 +20,10 @@ const boost::json::value* given_field(const boost::json::object& line, std::stri
 }
 
 std::string decode_base64(std::string_view text, const std::string& name) {
-  const std::string_view digits = text.substr(0, text.find_last_not_of('=') + 1);
-  std::string bytes(digits.size(), '\0');
-  const auto [written, read] =
-      boost::beast::detail::base64::decode(bytes.data(), digits.data(), digits.size());
-  if (read != digits.size() || read % 4 == 1) throw Failure(Exit::file, name + " is not Base64");
-  bytes.resize(written);
-  return bytes;
+  // Surplus padding loses no bytes.
+  auto bytes = kv::input::from_base64(text.substr(0, text.find_last_not_of('=') + 1));
+  if (!bytes) throw Failure(Exit::file, name + " is not Base64");
+  return *std::move(bytes);
 }
 
 // Reads what add_bytes() writes.

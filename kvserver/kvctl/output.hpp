@@ -8,13 +8,12 @@
 #include <string_view>
 #include <vector>
 
+#include "kvserver/input/characters.hpp"
+
 namespace kvctl {
 
+using kv::input::escaped;
 using Row = std::vector<std::string>;
-
-// Replaces control characters, and bytes that are not UTF-8, by escapes such as \x1b. Line feeds,
-// tabs and backslashes are escaped too, unless `keeps_lines` is set.
-std::string escaped(std::string_view bytes, bool keeps_lines = false);
 
 // Formats a byte count, for example as "1.5 MiB".
 std::string size_text(std::uint64_t bytes);

@@ -57,7 +57,8 @@ TEST_CASE("a query is a list of parameters", "[http][target]") {
 }
 
 TEST_CASE("what is printed cannot move a cursor", "[http][target][S12]") {
-  CHECK(printable("a\r\n\x1b[31m\xff") == "a\\x0D\\x0A\\x1B[31m\\xFF");
+  CHECK(printable("a\r\n\x1b[31m\xff") == "a\\x0d\\x0a\\x1b[31m\\xff");
+  CHECK(printable("\\\u00a0") == "\\\\xc2\\xa0");
   CHECK(printable(std::string(100, 'x'), 10) == "xxxxxxxxxx...");
 }
 
