@@ -268,7 +268,10 @@ class App {
       if (member.id == options_.node) member.attributes = options.attributes;
     }
     options.machine_version = machine_version;
-    if (const auto held = options_.hold_version) options.hold_version = {*held, *held};
+    // The cache's versions 4 and 5 came with libraft's versions 3 and 4.
+    if (const auto held = options_.hold_version) {
+      options.hold_version = {std::min(*held - 1, raft::newest_library_version), *held};
+    }
     options.integrity.compare = true;
     options.integrity.compare_every = options_.compare_every;
     // A store on disk reads each byte twice, since it also verifies its files.

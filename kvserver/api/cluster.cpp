@@ -98,7 +98,6 @@ bool has_removed_this_node(const raft::MembershipChange& change, const raft::Sta
 }
 
 // Makes a change that may remove this very node: then it hears of that, and of nothing after it.
-// A removed leader of release 0.4.0 leaves without an answer, so the next one is asked.
 Backend::Task<> change_members(Service& service, Call& call, const raft::MembershipChange& change) {
   auto changed = co_await service.cache().finish(
       call.access, service.cache().backend().change_membership(change), change_of_members);
@@ -132,17 +131,10 @@ raft::MembershipChange change_to(const std::vector<raft::Member>& wanted,
 // Why a newcomer must not get its vote yet. Empty once it has reached `index`.
 std::string why_unready(const raft::Status& status, const raft::MemberVersion& member,
                         Index index) {
-  constexpr std::uint32_t first_library_with_health = 3;
-  if (const auto& health = member.health) {
-    if (health->is_short) return "is short of disk space";
-    return health->applied < index || health->is_healing ? "is still catching up" : "";
-  }
-  if (!member.newest || member.newest->library >= first_library_with_health) {
-    return "has not reported its progress to node " + raft::to_string(status.id);
-  }
-  // Only the leader knows the progress of an older release.
-  const auto peer = std::ranges::find(status.peers, member.id, &raft::PeerStatus::id);
-  return peer != status.peers.end() && peer->match < index ? "is still catching up" : "";
+  const auto& health = member.health;
+  if (!health) return "has not reported its progress to node " + raft::to_string(status.id);
+  if (health->is_short) return "is short of disk space";
+  return health->applied < index || health->is_healing ? "is still catching up" : "";
 }
 
 // Waits until the newcomers have reached the index that is committed now.

@@ -92,13 +92,7 @@ class Replacement {
     if (health == "silent") return "does not answer";
     if (health == "storage_full") return "is short of disk space";
     if (health == "healing") return "is healing";
-    if (!has_progress(*member)) {
-      // Releases without cluster version 3 report no progress, so only the leader can judge it.
-      const std::string version = field(*member, "max_version");
-      const bool is_old =
-          version == "1" || version == "2" || std::ranges::none_of(members(), has_progress);
-      return is_old ? "" : "has not reported its progress";
-    }
+    if (field(*member, "applied") == "-") return "has not reported its progress";
     if (number_at(*member, "applied") >= commit) return "";
     return "is still catching up, at index " + field(*member, "applied") + " of " +
            std::to_string(commit);
@@ -148,7 +142,6 @@ class Replacement {
 
   const json::array& members() const { return cluster_.at("members").as_array(); }
   const json::value* newcomer() const { return find_member(cluster_, new_id_); }
-  static bool has_progress(const json::value& member) { return field(member, "applied") != "-"; }
 
   using Clock = std::chrono::steady_clock;
 

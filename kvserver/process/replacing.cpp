@@ -91,8 +91,7 @@ class Removal {
         return {exit_code::identity,
                 "it belongs to cluster " + cluster + ", but this node to " + raft::to_string(own_)};
       }
-      const bool has_version = status.as_object().contains("cluster_version");
-      if (has_version && number(status, "cluster_version") > machine_version) {
+      if (number(status, "cluster_version") > machine_version) {
         return {exit_code::newer_format, "its cluster needs a newer release than this one"};
       }
       const auto is_running = [&](const boost::json::value& peer) {

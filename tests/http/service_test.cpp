@@ -544,7 +544,6 @@ TEST_CASE("voters are replaced only when the newcomer has caught up", "[http][se
     newcomer.health = raft::MemberHealth{{40}};
     f.backend.set_members({{1}, {4}});
   }
-  SECTION("or if its release reports nothing") { newcomer.newest = raft::ClusterVersion{2, 2}; }
   CHECK(f.finish(request)->response->status == 204);
 }
 
@@ -557,10 +556,6 @@ TEST_CASE("a replacement that times out names the newcomer", "[http][service]") 
   SECTION("which is silent") { newcomer.is_silent = true; }
   SECTION("which lags") { newcomer.health = raft::MemberHealth{{39}}; }
   SECTION("which is full") { newcomer.health = raft::MemberHealth{.applied{40}, .is_short = true}; }
-  SECTION("which runs an older release and lags") {
-    newcomer.newest = raft::ClusterVersion{2, 2};
-    f.backend.state.peers.push_back({{4}, {39}});
-  }
   raft::Membership members = *f.backend.state.membership.membership;
   members.members.push_back({{4}, {}, "127.0.0.1:7003", raft::Role::learner});
   f.backend.state.membership.membership = std::make_shared<raft::Membership>(members);

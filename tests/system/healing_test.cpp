@@ -32,8 +32,10 @@ void rot(const fs::path& file) {
 
 // Until all stores have tables, and no log reaches back to its beginning.
 void fill(Cluster& cluster) {
-  wait_for("version 4",
-           [&] { return cluster.client(1).get("/v1/status").json().at("cluster_version") == 4; });
+  wait_for("the newest version", [&] {
+    const auto status = cluster.client(1).get("/v1/status").json();
+    return status.at("cluster_version") == status.at("max_version");
+  });
   for (int key = 0; key < keys; ++key) {
     REQUIRE(cluster.client(1).put(path_of(key), value_of(key)).status == 201);
   }

@@ -12,8 +12,8 @@ VALUE = b"x" * 200_000
 FITTING = LIMIT // len(VALUE)
 
 
-def put(node: Node, key: str, value: bytes, timeout: str = "60s") -> Reply:
-    return node.ask("PUT", f"/v1/kv/{key}?timeout={timeout}", value)
+def put(node: Node, key: str, value: bytes) -> Reply:
+    return node.ask("PUT", f"/v1/kv/{key}?timeout=60s", value)
 
 
 def fill(node: Node) -> None:
@@ -33,34 +33,26 @@ def check_machine_refuses(slow: Node) -> None:
     expect(put(slow, "0", VALUE[1:]).status == 200, "a write that shrinks a value fails")
 
 
-def check_node_waits(slow: Node) -> None:
-    reply = put(slow, "more", VALUE, timeout="200ms")
-    expect(reply.status == 504 and reply.headers["X-KV-Applied"] == "no", f"got {reply}")
-
-
-def check(binary: str, shim: str, store: str, version: int) -> None:
-    flags = [f"--store={store}", f"--max-data={LIMIT}", f"--hold-version={version}",
-             "--election-timeout=5s"]
+def check(binary: str, shim: str, store: str) -> None:
+    flags = [f"--store={store}", f"--max-data={LIMIT}B", "--election-timeout=5s"]
     with scratch() as folder, Cluster(binary, folder, flags, [shim]) as cluster:
         cluster.found()
         leader = cluster.leader()
         slow = cluster.others(leader)[0]
-        cluster.wait(lambda: slow.status()["cluster_version"] == version, "the version is in force")
         cluster.wait(lambda: slow.status()["bytes_max"] == LIMIT, "the limit is in force")
         expect(put(leader, "first", b"").status == 201, "the first write fails")
         expect(slow.ask("GET", "/v1/kv/first?timeout=60s").status == 200, "the first read fails")
         with slow.disk("stall"):
             fill(slow)
-            (check_machine_refuses if version >= 4 else check_node_waits)(slow)
+            check_machine_refuses(slow)
             expect(leader.ask("GET", "/v1/kv/more?timeout=60s").status == 404, "a write got in")
             size = leader.status()["bytes"]
             expect(LIMIT < size < LIMIT + len(VALUE), f"the data has {size} bytes")
             expect(slow.ask("DELETE", "/v1/kv/1?timeout=60s").status == 204, "a delete fails")
         expect(put(slow, "more", VALUE).status == 201, "the room of the delete is not used")
-        print(f"{store}, version {version}: {size} bytes with a limit of {LIMIT}")
+        print(f"{store}: {size} bytes with a limit of {LIMIT}")
 
 
 if __name__ == "__main__":
     for kind in ("memory", "rocksdb"):
-        for held in (3, 4):
-            check(sys.argv[1], sys.argv[2], kind, held)
+        check(sys.argv[1], sys.argv[2], kind)

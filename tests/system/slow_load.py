@@ -167,17 +167,6 @@ def writes_are_forwarded_and_the_node_reports(binary: str) -> None:
         scene.expect_equal_replicas()
 
 
-def writes_to_a_full_cache_wait_below_version_4(binary: str) -> None:
-    with before_the_load(binary, "--hold-version=3") as scene:
-        scene.load_half()
-        reply = scene.follower.ask("PUT", "/v1/kv/large?ttl=1h&timeout=200ms", 2 * VALUE)
-        expect(reply.status == 504 and reply.headers["X-KV-Applied"] == "no", f"got {reply}")
-        write = scene.send("PUT", "/v1/kv/large?ttl=1h", 2 * VALUE)
-        scene.expect_waiting([write])
-        scene.load_rest()
-        expect_answer(write, 201, b"", "the write")
-
-
 def a_write_that_may_not_fit_waits(binary: str) -> None:
     """The state machine would store it, and then evict it together with all other keys."""
     with before_the_load(binary, "--max-value=2MiB") as scene:
@@ -259,8 +248,7 @@ def reads_wait_while_the_load_lacks_descriptors(binary: str) -> None:
 
 
 CASES = [reads_wait_and_see_only_the_new_data, writes_are_forwarded_and_the_node_reports,
-         writes_to_a_full_cache_wait_below_version_4, a_write_that_may_not_fit_waits,
-         watchers_learn_that_they_missed_events,
+         a_write_that_may_not_fit_waits, watchers_learn_that_they_missed_events,
          a_kill_loses_nothing, a_second_snapshot_loses_nothing,
          a_failed_load_stops_the_node_and_ends_the_reads,
          reads_wait_while_the_load_lacks_descriptors]

@@ -232,15 +232,15 @@ TEST_CASE("a new cluster begins at the newest version unless that is held",
   cluster.start_new(1, "--bootstrap=true");
   cluster.wait_ready(1);
   wait_for("a new cluster has the newest version",
-           [&] { return status(1).at("cluster_version") == 4; });
+           [&] { return status(1).at("cluster_version") == status(1).at("max_version"); });
 
-  Cluster held("memory", {"--hold-version=1"});
+  Cluster held("memory", {"--hold-version=4"});
   held.found(1);
   CHECK(held.client(1).put("/v1/kv/k", "v").status == 201);
   const auto members = held.client(1).get("/v1/cluster").json();
-  CHECK(members.at("cluster_version") == 1);
-  CHECK(members.at("members").at(0).at("max_version") == 4);
-  CHECK(members.at("members").at(0).at("hold_version") == 1);
+  CHECK(members.at("cluster_version") == 4);
+  CHECK(members.at("members").at(0).at("max_version") == status(1).at("max_version"));
+  CHECK(members.at("members").at(0).at("hold_version") == 4);
 }
 
 }  // namespace system_test::start_cases

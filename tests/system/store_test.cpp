@@ -103,9 +103,9 @@ TEST_CASE("keys that are read on any node survive a scan", "[system][start][evic
     }
   };
   const auto commit = [&] { return writer.get("/v1/status").json().at("commit").as_int64(); };
-  wait_for("the limit is in force and the version is 4", [&] {
+  wait_for("the limit is in force and the version is the newest", [&] {
     const auto status = writer.get("/v1/status").json();
-    return status.at("bytes_max") != 0 && status.at("cluster_version") == 4;
+    return status.at("bytes_max") != 0 && status.at("cluster_version") == status.at("max_version");
   });
   write("old", 25);
   for (int id = 1; id <= 3; ++id) {
