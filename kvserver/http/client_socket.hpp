@@ -48,7 +48,8 @@ class ClientSocket {
   /// Returns the received bytes that have not been consumed yet.
   std::string_view input() const { return {in_.get() + taken_, held_ - taken_}; }
   void consume(std::size_t bytes) { taken_ += bytes; }
-  /// Returns the arrival time of the last consumed byte. Call it right after consume().
+  /// Returns the arrival time of the last consumed byte. Call it right after consume(). That is
+  /// when the byte was read, less the time for which it waited in the kernel during a stall.
   HttpShared::Clock::time_point received_at() const;
   /// Discards the arrival times recorded for received_at(). Call it while waiting for the rest of a
   /// request: only the arrival time of the request's last byte will be needed.
@@ -123,6 +124,8 @@ class ClientSocket {
   std::size_t held_ = 0;
   std::uint64_t received_ = 0;     // The total number of bytes received.
   std::vector<Arrival> arrivals_;  // When each part of the input arrived, oldest first.
+  // The input that waits in the kernel has arrived after HttpShared::stalled had this value.
+  HttpShared::Clock::duration stalled_before_input_{};
   bool is_receiving_ = false;
   boost::system::error_code input_error_;
 

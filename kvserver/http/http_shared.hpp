@@ -45,9 +45,16 @@ struct HttpShared {
   /// sockets are served before the next sweep, which would hold the pause against their clients.
   Clock::time_point now = Clock::now();
   Clock::time_point previous_now = now;  ///< What `now` was before its last refresh.
+  Clock::duration stalled{};             ///< The sum of this thread's stalls until `now`.
   std::string common_fields{};           ///< The header lines that every reply has.
   std::uint64_t next_request_id = 0;
   std::string spare_bytes{};  ///< A buffer kept for reuse by the next reply.
+
+  /// Returns the sum of this thread's stalls until `time`. A stall is an interval between two
+  /// sweeps that is more than twice as long as it should be.
+  Clock::duration stalled_until(Clock::time_point time) const {
+    return time - now > 2 * setup->limits.sweep ? stalled + (time - now) : stalled;
+  }
 };
 
 }  // namespace kv

@@ -120,7 +120,9 @@ class IoLoop::Connections : public std::enable_shared_from_this<Connections> {
   }
 
   void refresh_time() {
-    shared_->previous_now = std::exchange(shared_->now, HttpShared::Clock::now());
+    const auto now = HttpShared::Clock::now();
+    shared_->stalled = shared_->stalled_until(now);
+    shared_->previous_now = std::exchange(shared_->now, now);
     const std::time_t second = std::time(nullptr);
     if (second == second_) return;
     second_ = second;

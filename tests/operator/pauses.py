@@ -1,11 +1,14 @@
-"""Catches a node that holds its own pause against a client."""
+"""Catches a node that holds its own pause against a client, or applies a write too late."""
 import contextlib
 import signal
+import socket
 import time
+from collections.abc import Iterator
 
-from cases import run
+from cases import output_of, run
 from rig.checks import PATIENCE, expect
 from rig.node import Node, wait_ready
+from rig.ports import HOST
 
 
 def test_the_first_connection_after_a_pause_is_answered(node: Node) -> None:
@@ -18,6 +21,67 @@ def test_the_first_connection_after_a_pause_is_answered(node: Node) -> None:
             connection.request("GET", "/livez")
             node.process.send_signal(signal.SIGCONT)
             expect(connection.getresponse().status == 200, "the request fails")
+
+
+@contextlib.contextmanager
+def paused(node: Node) -> Iterator[None]:
+    node.process.send_signal(signal.SIGSTOP)
+    time.sleep(0.2)
+    yield
+    node.process.send_signal(signal.SIGCONT)
+
+
+def test_only_a_write_pays_for_its_wait_during_a_pause(node: Node) -> None:
+    output_of(node, "certificates", HOST)
+    tls = ["--tls-cert=node-1.pem", "--tls-key=node-1.key", f"--tls-ca={node.folder}/ca.pem"]
+    # The large value takes several reads, and still fits into the kernel's buffer.
+    requests = [("PUT", "/v1/kv/late?timeout=1s", b"old", 504),
+                ("PUT", "/v1/kv/late?timeout=1s", bytes(60_000), 504),
+                ("GET", "/set?key=late&value=old&timeout=1s", None, 504),
+                ("PUT", "/v1/kv/patient?timeout=5m", b"", 200),
+                ("GET", "/v1/kv/patient?timeout=1500ms", None, 200),
+                ("GET", "/v1/snapshot?timeout=1500ms", None, 200)]
+    for node.flags in (["--io-threads=0"], ["--io-threads=2"], tls):
+        wait_ready([node.start("--bootstrap")], PATIENCE)
+        node.ask("PUT", "/v1/kv/patient?timeout=5m", b"")
+        links = [(node.connect(), request) for request in requests]
+        for link, _ in links:
+            link.request("GET", "/livez")
+            link.getresponse().read()
+        if node.flags is not tls:  # These connect during the pause.
+            links += [(node.connect(), request) for request in requests]
+        with paused(node):
+            for link, (method, target, body, _) in links:
+                link.request(method, target, body)
+            time.sleep(1.6)
+        for link, (_, target, _, status) in links:
+            with contextlib.closing(link):
+                reply = link.getresponse()
+                expect(reply.status == status, f"{node.flags}: {target} gets {reply.status}")
+                expect(status != 504 or reply.headers["X-KV-Applied"] == "no", reply.headers)
+        expect(node.ask("GET", "/v1/kv/late?timeout=5m").status == 404, "a late write is applied")
+        node.stop()
+
+
+def test_a_slow_upload_and_a_long_pipeline_do_not_pay_for_their_own_time(node: Node) -> None:
+    wait_ready([node.start("--bootstrap")], PATIENCE)
+    write = b"PUT /v1/kv/a?timeout=2s HTTP/1.1\r\nHost: a\r\nContent-Length: 20000\r\n"
+    poll = b"GET /v1/kv/absent?index=1000000&wait=4s HTTP/1.1\r\nHost: a\r\n\r\n"
+    last = write + b"Connection: close\r\n\r\n" + bytes(20_000)
+    with socket.create_connection((HOST, node.port), PATIENCE) as slow, \
+            socket.create_connection((HOST, node.port), PATIENCE) as pipeline:
+        pipeline.sendall(poll)
+        time.sleep(0.2)
+        # The node stops reading within the first write, so the second waits in the kernel.
+        pipeline.sendall(write.replace(b"20000", b"80000") + b"\r\n" + bytes(80_000) + last)
+        slow.sendall(last[:-1])
+        with paused(node):
+            time.sleep(0.1)
+        time.sleep(2.5)
+        slow.sendall(last[-1:])
+        for link in (slow, pipeline):
+            replies = link.makefile("rb").read()
+            expect(b"HTTP/1.1 20" in replies[replies.rindex(b"HTTP/1.1 "):], replies)
 
 
 run(globals())
