@@ -73,8 +73,11 @@ Arguments parse_arguments(const std::vector<std::string>& line, std::span<const 
     const std::string name = "--" + option->name;
     std::string value;
     if (const std::size_t equals = word.find('='); equals != std::string::npos) {
-      if (option->value.empty()) throw Failure(Exit::usage, name + " takes no value");
       value = word.substr(equals + 1);
+      if (option->is_boolean ? !kv::input::boolean(value).has_value() : option->value.empty()) {
+        throw Failure(Exit::usage,
+                      name + (option->is_boolean ? " is true or false" : " takes no value"));
+      }
     } else if (!option->value.empty() && at + 1 < line.size() && !looks_like_option(line[at + 1])) {
       value = line[++at];
     }

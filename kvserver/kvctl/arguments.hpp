@@ -16,6 +16,7 @@ struct Option {
   std::string name;
   std::string value;  // The value's placeholder in the help text. Empty if there is no value.
   std::string help;
+  bool is_boolean = false;  // Whether it may be followed by "=true" or "=false".
 };
 
 struct Arguments {

@@ -114,13 +114,14 @@ class Importer {
   // Unlike a batch, a PUT has room for the largest value, whatever its bytes.
   static Cache::Call put_call(const ListedKey& listed) {
     return {Cache::Verb::put, "/v1/kv/" + Cache::percent_encode(listed.key),
-            "ttl=" + ttl_parameter(listed), listed.value};
+            "ttl=" + ttl_parameter(listed) + (listed.is_pinned ? "&pin=true" : ""), listed.value};
   }
 
   static Cache::Call batch_call(std::span<const Write> writes) {
     boost::json::array operations;
     for (const Write& write : writes) {
       boost::json::object operation{{"op", "put"}, {"ttl", ttl_parameter(write.listed)}};
+      if (write.listed.is_pinned) operation["pin"] = true;
       add_bytes(operation, "key", write.listed.key);
       add_bytes(operation, "value", write.listed.value);
       operations.emplace_back(std::move(operation));

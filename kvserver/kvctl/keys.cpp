@@ -5,6 +5,7 @@
 #include <cstdio>
 
 #include "kvserver/input/not_found.hpp"
+#include "kvserver/input/values.hpp"
 #include "kvserver/kvctl/commands.hpp"
 #include "kvserver/kvctl/input.hpp"
 #include "kvserver/kvctl/listed_key.hpp"
@@ -23,11 +24,18 @@ std::string prefix_in(const Arguments& arguments) {
 
 Failure no_such_key(const std::string& key) { return {Exit::absent, "there is no key " + key}; }
 
+// `what` is the name of the argument, for the error message.
+std::string ttl_in_query(const std::string& text, const std::string& what) {
+  if (kv::input::word(text) == "keep") return "ttl=keep";
+  return "ttl=" + std::to_string(to_duration(text, what).count()) + "ms";
+}
+
 // Converts the command line's options to query parameters.
 std::string query_of(const Arguments& arguments) {
   std::string query;
-  if (const auto ttl = arguments.duration("ttl")) {
-    query += "&ttl=" + std::to_string(ttl->count()) + "ms";
+  if (arguments.has("ttl")) query += "&" + ttl_in_query(arguments.text("ttl"), "--ttl");
+  if (arguments.has("pin")) {
+    query += kv::input::boolean(arguments.text("pin")).value_or(true) ? "&pin=true" : "&pin=false";
   }
   if (const auto index = arguments.number("cas")) query += "&cas=" + std::to_string(*index);
   if (arguments.has("stale")) query += "&consistency=stale";
@@ -103,6 +111,7 @@ boost::json::object entry_with_ttl(const std::string& key, const Cache::Response
   add_bytes(object, "value", response.body());
   object["index"] = header_number(response, "ETag");
   if (!response["X-KV-TTL"].empty()) object["ttl"] = header_number(response, "X-KV-TTL");
+  if (response["X-KV-Pin"] == "true") object["pin"] = true;
   return object;
 }
 
@@ -172,10 +181,9 @@ Exit increment_key(Cache& cache, const Arguments& arguments) {
 }
 
 Exit touch_key(Cache& cache, const Arguments& arguments) {
-  const Cache::Duration ttl = to_duration(arguments.words[1], "TTL");
+  const std::string ttl = ttl_in_query(arguments.words[1], "TTL");
   try {
-    request_key(cache, arguments, Cache::Verb::post,
-                "op=touch&ttl=" + std::to_string(ttl.count()) + "ms");
+    request_key(cache, arguments, Cache::Verb::post, "op=touch&" + ttl + "&" + query_of(arguments));
   } catch (const Cache::Error& error) {
     if (error.code != "reply_gone") throw;  // That code says that an earlier attempt was applied.
   }

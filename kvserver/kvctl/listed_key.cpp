@@ -10,8 +10,8 @@
 namespace kvctl {
 namespace {
 
-constexpr std::array<std::string_view, 7> listed_fields{
-    "key", "key_base64", "value", "value_base64", "index", "size", "ttl"};
+constexpr std::array<std::string_view, 8> listed_fields{
+    "key", "key_base64", "value", "value_base64", "index", "size", "ttl", "pin"};
 
 // A null counts as absent, since tools such as jq write it for a missing field.
 const boost::json::value* given_field(const boost::json::object& line, std::string_view name) {
@@ -49,6 +49,12 @@ std::optional<std::chrono::milliseconds> listed_ttl(const boost::json::object& l
   if (!ttl->is_number()) throw Failure(Exit::file, "ttl must be a number of seconds");
   const std::chrono::duration<double> left(std::clamp(ttl->to_number<double>(), 0.0, seconds_max));
   return std::chrono::ceil<std::chrono::milliseconds>(left);
+}
+
+bool listed_pin(const boost::json::object& line) {
+  const boost::json::value* const pin = given_field(line, "pin");
+  if (pin != nullptr && !pin->is_bool()) throw Failure(Exit::file, "pin must be true or false");
+  return pin != nullptr && pin->get_bool();
 }
 
 // It does not quote the field's name, which may be a key of the user's.
@@ -93,7 +99,7 @@ ListedKey parse_listed_line(std::string_view line) {
   if (!key || key->empty()) throw Failure(Exit::file, "the key is missing or empty");
   auto value = listed_bytes(*object, "value");
   if (!value) throw Failure(Exit::file, "the value is missing, as in a list made with --keys");
-  return {std::move(*key), std::move(*value), listed_ttl(*object)};
+  return {std::move(*key), std::move(*value), listed_ttl(*object), listed_pin(*object)};
 }
 
 }  // namespace kvctl

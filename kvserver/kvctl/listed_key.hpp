@@ -14,6 +14,7 @@ struct ListedKey {
   std::string value;
   // Absent for a permanent key. Unlike in a request, zero means that the time has run out.
   std::optional<std::chrono::milliseconds> ttl;
+  bool is_pinned = false;
 };
 
 // Converts an item of the server's list to such a line.

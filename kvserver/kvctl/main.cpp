@@ -29,7 +29,9 @@ std::vector<Option> common_options() {
 }
 
 std::vector<Command> all_commands() {
-  const Option ttl{"ttl", "DURATION", "let the key expire after this time"};
+  const Option ttl{"ttl", "DURATION", "let the key expire after this time; keep: as it does now"};
+  const Option pin{"pin", "", "never evict the key; --pin=false declines the pin of a short lock",
+                   true};
   const Option cas{"cas", "INDEX",
                    "only if the key last changed at this index, or with 0 is absent"};
   const Option stale{"stale", "", "read what one node has, also without a leader"};
@@ -43,10 +45,10 @@ std::vector<Command> all_commands() {
   const Option learner{"learner", "", "let the node copy the data without a vote"};
   return {
       {"get", "KEY", "print a value", get_key, {stale}},
-      {"put", "KEY [VALUE]", "write a value", put_key, {source, ttl, cas}},
+      {"put", "KEY [VALUE]", "write a value", put_key, {source, ttl, pin, cas}},
       {"delete", "KEY", "delete a key", delete_keys, {cas, prefix}},
-      {"incr", "KEY [BY]", "add to a number and print the sum", increment_key, {ttl}},
-      {"touch", "KEY TTL", "set a key's time to live", touch_key},
+      {"incr", "KEY [BY]", "add to a number and print the sum", increment_key, {ttl, pin}},
+      {"touch", "KEY TTL", "set a key's time to live", touch_key, {pin}},
       {"list", "[PREFIX]", "print keys and values", list_keys, {keys, stale}},
       {"import", "[FILE]", "write the keys that list --json has printed", import_keys},
       {"watch", "[PREFIX]", "print changes as they happen", watch_keys, {from, count, keys}},

@@ -82,6 +82,29 @@ def a_prefix_arrives_equal(kvctl):
     same(kvctl("delete shop/ --prefix"), b"1105\n")
 
 
+def pins_are_set_shown_kept_and_copied(kvctl):
+    def pinned():
+        return [each["key"][5:] for each in kvctl.json("list shop/ --keys") if each.get("pin")]
+
+    for words in ("put shop/a v --pin --ttl=1h", "incr --pin shop/b --ttl=1h", "put shop/c v",
+                  "touch shop/c 1h --pin=yes", "put shop/d v --cas=0 --ttl=1m",
+                  "put shop/no v --cas=0 --ttl=1m --pin=false", "put shop/e v --ttl=1h",
+                  "incr shop/none --ttl=1m --pin=false", "touch shop/e keep --pin",
+                  "put shop/a w --ttl=keep", "incr shop/b --ttl=keep"):
+        kvctl(words)
+    same(pinned(), list("abcde"))
+    kept = kvctl.json("get shop/a")[0]
+    same((kept["value"], kept["pin"], 3000 < kept["ttl"] <= 3600), ("w", True, True))
+    expect("pin" not in kvctl.json("get shop/no")[0], "get shows a pin that the key lacks")
+    kvctl.fails(3, "precondition_failed", "put shop/absent v --ttl=keep")
+    kvctl.fails(2, "--pin is true or false", "put shop/a v --pin=maybe")
+    listed = kvctl("list shop/ --json").splitlines(keepends=True)
+    kvctl("delete shop/ --prefix")
+    for part in (listed[:1], listed[1:]):  # One key travels in a PUT, and several in a batch.
+        kvctl(IMPORT, data=b"".join(part))
+    same([pinned(), kvctl("delete shop/ --prefix")], [list("abcde"), b"7\n"])
+
+
 def a_copy_fails_if_its_list_ends_early(kvctl):
     class FailsAfterOnePage(http.server.BaseHTTPRequestHandler):
         def do_GET(self):
@@ -152,9 +175,10 @@ def a_bad_line_stops_the_import_after_the_lines_before_it(kvctl):
             ("give either", line("bad/kept", value_base64="")),
             *(("value_base64 is not Base64", line("bad/kept", None, value_base64=text))
               for text in ("ab!d", "abcde", "YQ==YQ==", "\u00e4")),
+            ("pin must be true or false", line("bad/kept", pin="no")),
             ("ttl must be", line("bad/kept", ttl="0")),
             ("there is a field that is not one of key, key_base64, value, value_base64, index, "
-             "size, ttl;", line("a", tll=5)),
+             "size, ttl, pin;", line("a", tll=5)),
             *(("expected one JSON object in UTF-8 on each line, with strings as its key and value",
                text + b"\n") for text in (
                 b'{"key":"bad/kept","value":"cu', b"[]", b"{", line("a").strip() + b"\0",
@@ -181,7 +205,7 @@ def a_failed_write_names_its_line(kvctl):
 # The first case needs an empty target, and the last one fills it.
 CASES = [the_manual_names_the_largest_keys, a_prefix_arrives_equal,
          a_copy_fails_if_its_list_ends_early, a_copy_within_a_cluster_does_not_read_its_own_writes,
-         exports_of_other_stores_are_converted,
+         exports_of_other_stores_are_converted, pins_are_set_shown_kept_and_copied,
          an_edited_file_is_read_and_can_be_read_again, an_expired_key_never_becomes_permanent,
          a_bad_line_stops_the_import_after_the_lines_before_it, a_failed_write_names_its_line]
 
