@@ -1,6 +1,6 @@
 # docker compose -f kvserver/ops/compose.yaml up     three nodes on ports 6000 to 6002
-# The Raft ports are open to these containers alone, so they need no TLS. Each node advertises the
-# port that it publishes, so that redirects and the dashboard's links work from the host.
+# Only these containers and their host reach the nodes, so they run with --insecure. Each advertises
+# the port that it publishes, so that redirects and the dashboard's links work from the host.
 #
 # A node whose volume is lost exits with code 78. To replace it, here node 3, run in this folder:
 #   docker compose exec node1 kvctl members remove 3

@@ -1,9 +1,8 @@
+#include "kvserver/input/values.hpp"
 #include "kvserver/process/commands.hpp"
 
 #include <algorithm>
 #include <array>
-#include <boost/algorithm/string/classification.hpp>
-#include <boost/algorithm/string/split.hpp>
 #include <boost/asio/co_spawn.hpp>
 #include <boost/asio/detached.hpp>
 #include <boost/asio/io_context.hpp>
@@ -124,16 +123,10 @@ struct Period {
 // counts from there. Else a server that stands still would only be asked less, and look fast.
 class Bench {
  public:
-  Bench(const Load& load, ClientTls tls, std::string token)
-      : load_(load), tls_(std::move(tls)), token_(std::move(token)) {}
+  Bench(const Load& load, std::vector<raft::Address> servers, ClientTls tls, std::string token)
+      : load_(load), servers_(std::move(servers)), tls_(std::move(tls)), token_(std::move(token)) {}
 
-  raft::Result<void> run() {
-    std::vector<std::string> names;
-    for (const std::string& name : boost::split(names, load_.servers, boost::is_any_of(","))) {
-      const auto server = raft::parse_address(name);
-      if (!server) return server.error();
-      servers_.push_back(*server);
-    }
+  void run() {
     if (load_.reads != 0) {
       for (unsigned number = 0; number < load_.connections; ++number) {
         asio::co_spawn(context_, write_what_is_read(number), asio::detached);
@@ -158,7 +151,6 @@ class Bench {
     context_.restart();
     asio::co_spawn(context_, clean_up(), asio::detached);
     context_.run_for(cleaning_grace);
-    return {};
   }
 
   bool has_succeeded() const { return all_.failed == 0 && all_.times.total() != 0; }
@@ -263,9 +255,9 @@ class Bench {
   }
 
   const Load& load_;
+  const std::vector<raft::Address> servers_;
   const ClientTls tls_;
   const std::string token_;
-  std::vector<raft::Address> servers_;
   std::minstd_rand random_{std::random_device{}()};
   Clock::time_point begin_;
   Clock::time_point end_;
@@ -297,7 +289,7 @@ po::options_description describe(Load& load) {
   add("mixed-sizes", po::bool_switch(&load.mixes_sizes), "use random sizes up to --value-bytes");
   add("keys", number(&load.keys, 100'000U), "number of distinct keys");
   add("token-file", po::value(&load.token_file)->value_name("FILE"),
-      "file with a token that may write");
+      "file with a token that may write; implies --tls, except for loopback and http://HOST:PORT");
   add("tls", po::bool_switch(&load.uses_tls), "connect with TLS");
   add("tls-ca", po::value(&load.authority)->value_name("FILE"),
       "PEM file with the CA of the nodes' certificates");
@@ -334,6 +326,15 @@ int run_bench(const std::vector<std::string>& arguments) {
   if (load.rate < 0 || load.seconds == 0 || load.connections == 0 || load.keys == 0) {
     return give_up(exit_code::usage, "seconds, connections and keys are numbers from 1");
   }
+  std::vector<raft::Address> servers;
+  for (std::string_view name : input::list(load.servers)) {
+    constexpr std::string_view plain = "http://";
+    const bool is_plain = name.starts_with(plain);
+    const auto server = raft::parse_address(name.substr(is_plain ? plain.size() : 0));
+    if (!server) return give_up(exit_code::usage, server.error().detail);
+    if (!load.token_file.empty() && !is_plain && !is_loopback(*server)) load.uses_tls = true;
+    servers.push_back(*server);
+  }
   ClientTls tls;
   std::string token;
   if (load.uses_tls || !load.authority.empty()) {
@@ -347,8 +348,8 @@ int run_bench(const std::vector<std::string>& arguments) {
     token = *std::move(read);
   }
   raise_descriptor_limit();
-  Bench bench(load, std::move(tls), std::move(token));
-  if (const auto ran = bench.run(); !ran) return give_up(exit_code::usage, ran.error().detail);
+  Bench bench(load, std::move(servers), std::move(tls), std::move(token));
+  bench.run();
   if (bench.has_succeeded()) return exit_code::success;
   return give_up(exit_code::failure, "not all requests were answered: " + bench.last_error());
 }

@@ -32,7 +32,8 @@ struct Options {
   bool bootstrap = false;
   std::string restore;              ///< A backup to found the cluster on; empty: none.
   std::vector<raft::Address> join;  ///< HTTP addresses.
-  bool join_names_https = false;    ///< One of them was written with https://.
+  bool join_names_https = false;    ///< One of them has https://, or implies it.
+  bool join_is_remote = false;      ///< One of them has no scheme, and is not loopback.
   bool join_wait = false;
   bool joins_as_learner = false;  ///< No flag: a replacement sets it.
   raft::Duration join_timeout{0};

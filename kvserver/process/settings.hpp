@@ -40,6 +40,8 @@ class Settings {
   bool is_typed(const std::string& name) const;
 
   [[noreturn]] void reject(const std::string& name, const std::string& expected) const;
+  /// Throws if a variable KVSERVER_* names no setting, unless Kubernetes or Docker has made it.
+  void reject_unknown_variables() const;
   /// Returns all settings and their sources, formatted as a configuration file.
   std::string print() const;
 
@@ -56,6 +58,7 @@ class Settings {
   std::map<std::string, std::string> origins_;
   // The prefix "FILE:LINE: " for each setting that came from a file.
   std::map<std::string, std::string> places_;
+  std::vector<std::string> unknown_variables_;
 };
 
 }  // namespace kv

@@ -51,8 +51,11 @@ Usage:
 To try it, run a single node with temporary data (browsers refuse port 6000):
   kvserver --dev --http=127.0.0.1:6001
 
-To start a cluster on a trusted network, run this on each host with its id as N:
-  kvserver --node=N --http=:6001 --raft=:7000 --insecure \
+To start a cluster, make its certificates and a token:
+  kvserver certificates 10.0.0.1 10.0.0.2 10.0.0.3
+Copy ca.pem, tokens and node-N.* to each host, and run there with its id as N:
+  kvserver --node=N --http=:6001 --raft=:7000 --token-file=tokens \
+           --tls-cert=node-N.pem --tls-key=node-N.key --tls-ca=ca.pem \
            --members=1=10.0.0.1:7000,2=10.0.0.2:7000,3=10.0.0.3:7000
 
 A flag is written --name=VALUE or --name VALUE. It overrides the variable

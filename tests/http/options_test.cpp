@@ -182,14 +182,32 @@ TEST_CASE("an address that others can reach needs TLS or a word of consent",
   CHECK(good(encrypted).options.tls->authority == "a");
 }
 
-TEST_CASE("tokens that others can read on their way are warned about", "[http][options][S04]") {
-  const auto warnings = [](Words words) {
-    words.insert(words.end(), {"--node=1", "--token-file=t"});
-    return good(words).warnings.size();
+TEST_CASE("an HTTP port that others can reach needs both tokens and TLS", "[http][options]") {
+  const auto with = [](Words words) {
+    words.insert(words.end(), {"--node=1", "--http=:6000"});
+    return words;
   };
-  CHECK(warnings({}) == 0);
-  CHECK(warnings({"--http=:6000"}) == 1);
-  CHECK(warnings({"--http=:6000", "--tls-cert=c", "--tls-key=k"}) == 0);
+  for (const Words& words : {Words{}, Words{"--token-file=t"}, Words{"--check-config"},
+                             Words{"--tls-cert=c", "--tls-key=k", "--tls-ca=a", "--token-file="}}) {
+    const EarlyExit exit = ended(with(words));
+    CHECK(exit.code == 2);
+    CHECK_THAT(exit.text, Catch::Contains("--http=:6000") && Catch::Contains("--insecure"));
+    CHECK(exit.text.find("kvserver certificates") < exit.text.find("--insecure"));
+  }
+  CHECK(good(with({"--token-file=t", "--tls-cert=c", "--tls-key=k"})).warnings.empty());
+  CHECK(good(with({"--insecure"})).warnings.empty());
+  CHECK(good({"--node=1", "--http=[::1]:6000", "--token-file=t"}).warnings.empty());
+}
+
+TEST_CASE("a token for joining goes to another host in clear text only on request",
+          "[http][options]") {
+  const auto withholds = [](Words words) {
+    words.insert(words.end(), {"--node=1", "--join-token-file=t"});
+    return good(words).options.join_lacks_tls();
+  };
+  CHECK(withholds({"--join=localhost:1,kv:1"}));
+  CHECK_FALSE(withholds({"--join=localhost:1,http://kv:1"}));
+  CHECK_FALSE(withholds({"--join=kv:1", "--insecure"}));
 }
 
 TEST_CASE("joining names one address, several, or waits", "[http][options]") {
@@ -276,23 +294,57 @@ TEST_CASE("a node finds its own place in flags that all nodes share", "[http][op
   CHECK_THAT(with("--node=3", "--advertise-raft=c:7").warnings.at(0), Catch::Contains("--join"));
 }
 
-TEST_CASE("a limit without its unit and a variable in a path are warned about", "[http][options]") {
-  const auto warnings = [](const std::string& flag) {
-    return good({"--node=1", "--check-config", flag}).warnings;
-  };
-  CHECK_THAT(warnings("--max-data=512").at(0), Catch::Contains("512MiB"));
-  CHECK_THAT(warnings("--data=$HOME/kv").at(0), Catch::Contains("$HOME/kv is taken literally"));
-  for (const char* flag : {"--max-data=0", "--max-data=512B", "--max-data=1048576", "--data=kv"}) {
-    CHECK(warnings(flag).empty());
+TEST_CASE("a small limit needs its unit", "[http][options]") {
+  CHECK_THAT(ended({"--node=1", "--max-data=512"}).text, Catch::Contains("512MiB"));
+  CHECK(ended({"--node=1", "--max-data=1048575", "--check-config"}).code == 2);
+  for (const char* flag : {"--max-data=0", "--max-data=512B", "--max-data=1048576"}) {
+    CHECK(good({"--node=1", flag}).warnings.empty());
   }
 }
 
-// Orchestrators set KVSERVER_PORT and the like for a service of this name.
-TEST_CASE("a variable that names no setting is warned about", "[http][options]") {
-  const Configuration configuration = good({"--node=1"}, {{"KVSERVER_PORT", "tcp://10.0.0.1"}});
-  REQUIRE(configuration.warnings.size() == 1);
-  CHECK(configuration.warnings[0].find("KVSERVER_PORT") != std::string::npos);
+TEST_CASE("an odd data path is refused, unless its directory exists", "[http][options]") {
+  const auto folder = TemporaryFolder::make().value();
+  const auto flag = [&](const std::string& name) {
+    return "--data=" + folder->path() + "/" + name;
+  };
+  const std::map<std::string, std::string> slips{
+      {"kv\u00a0", "U+00A0"}, {"k\u200bv", "U+200B"},    {"\u201ckv\u201d", "U+201C"},
+      {"\"/kv", "'\"'"},      {"kv;", "ends with ';'"},  {"> /kv", "begins with '>'"},
+      {"a$HOME/kv", "a $ "},  {"node-", "ends with '-'"}};
+  for (const auto& [name, named] : slips) {
+    const EarlyExit exit = ended({"--node=1", "--check-config", flag(name)});
+    CHECK(exit.code == 2);
+    CHECK_THAT(exit.text, Catch::Contains(named));
+    std::filesystem::create_directories(folder->path() + "/" + name);
+    CHECK(good({"--node=1", flag(name)}).warnings.empty());
+    CHECK(good({"--node=1", flag(name + "/new")}).warnings.empty());
+  }
+  for (const char* name : {"donn\u00e9es/\u6570\u636e", "my data/.kv_/", "a/../kv@1", "ann's+1"}) {
+    CHECK(good({"--node=1", flag(name)}).warnings.empty());
+  }
+  CHECK_THAT(ended({"--node=1", "--allow-host=\u00a0kv"}).text, Catch::Contains("\\xc2\\xa0"));
+}
+
+TEST_CASE("a variable that names no setting is refused", "[http][options]") {
+  for (const std::string name : {"TOKENFILE", "DATA_DIR", "TOKEN", "PORT", "HTTP_PORT", "NAME"}) {
+    const Environment variable{{"KVSERVER_" + name, "6001"}};
+    const EarlyExit exit = ended({"--node=1", "--check-config"}, variable);
+    CHECK(exit.code == 2);
+    CHECK_THAT(exit.text, Catch::Contains("KVSERVER_" + name) && !Catch::Contains("6001"));
+    CHECK(ended({"--help"}, variable).code == 0);
+  }
   CHECK(ended({}, {{"KVSERVER_NODE", "x"}}).code == 2);
+}
+
+TEST_CASE("the variables of Kubernetes and Docker stop no node", "[http][options]") {
+  for (const std::string service : {"KVSERVER", "KVSERVER_PEERS", "KVSERVER_HTTP", "KVSERVER_1"}) {
+    const Environment generated{
+        {service + "_SERVICE_HOST", "10.0.0.1"},       {service + "_SERVICE_PORT", "6001"},
+        {service + "_SERVICE_PORT_HTTPS", "6001"},     {service + "_PORT", "tcp://10.0.0.1:6001"},
+        {service + "_PORT_6001_TCP_ADDR", "10.0.0.1"}, {service + "_NAME", "/web/kvserver"},
+        {service + "_ENV_KVSERVER_DATA", "/data"}};
+    CHECK(good({"--node=1"}, generated).warnings.size() == generated.size());
+  }
 }
 
 TEST_CASE("what is printed instead of serving", "[http][options]") {

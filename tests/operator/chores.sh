@@ -197,6 +197,7 @@ expect_after_boot '1@1 3@4 6@6'
 
 make_insecure
 follow chores.md 'Add tokens'
+same "$KV_URLS" http://127.0.1.1:6001,http://127.0.1.6:6001,http://127.0.1.4:6001
 for n in 1 4 6; do
   same "$(KV_TOKEN='' kvctl get name --urls=127.0.1.$n:6001 2>/dev/null || echo $?)" 6
 done

@@ -4,6 +4,7 @@
 # A package is a file with the path of its kvserver.
 
 ssh() (cd "hosts/${1#root@}" && eval "${*:2}")
+runuser() { setpriv --reuid="$2" --regid="$2" --clear-groups "usr/bin/$4" "${@:5}"; }
 sudo() { "$@"; }
 sleep() { command sleep 0.1; }  # The pages sleep only between two looks at a condition.
 

@@ -113,6 +113,7 @@ def test_advised_commands_quote_their_paths(one: Node) -> None:
 
     name, tokens = "ann's $cache; x", "ann's tokens"
     data = one.folder / name
+    data.mkdir(0o700)
     check = "--check-config", "--node=1", f"--data={name}", f"--token-file={tokens}"
     write(one, tokens, f"admin {ADMIN}\n")
     (one.folder / tokens).chmod(0o664)
@@ -122,7 +123,6 @@ def test_advised_commands_quote_their_paths(one: Node) -> None:
     expect("chmod" not in output_of(one, *check), "the advice has not helped")
 
     start = "--node=1", "--bootstrap", f"--data={name}", f"--http={one.http}", f"--raft={one.raft}"
-    data.mkdir()
     data.chmod(0o777)
     output = output_of(one, *start, code=77)
     follow(advised(output, "chmod o-w"))

@@ -99,7 +99,7 @@ def test_the_journal_gets_priorities(node: Node) -> None:
         node.log.write_text("")
         stream = f"{node.log.stat().st_dev}:{node.log.stat().st_ino + inode_offset}"
         node.start("--bootstrap", "--token-file=absent", *flags, must_run=False,
-                   JOURNAL_STREAM=stream, KVSERVER_COLOUR="blue").process.wait(PATIENCE)
+                   JOURNAL_STREAM=stream, KVSERVER_SERVICE_HOST="kv").process.wait(PATIENCE)
         return node.logged()
 
     expect(re.fullmatch(r"<6>info server: .*\n<4>warning server: .*\n<3>error server: .*absent.*\n",
