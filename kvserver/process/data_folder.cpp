@@ -18,6 +18,7 @@
 #include <vector>
 
 #include <libraft/detail/ignored_files.hpp>
+#include <libraft/detail/secrets.hpp>
 #include "kvserver/input/paths.hpp"
 #include "kvserver/process/exit_code.hpp"
 
@@ -111,6 +112,46 @@ Failure sync_folders(std::initializer_list<fs::path> folders) {
   return {};
 }
 
+bool is_node_folder(const fs::path& folder) {
+  std::error_code ignored;
+  return fs::is_regular_file(folder / "identity", ignored) && fs::exists(folder / "log", ignored);
+}
+
+// Searches level by level. Gives up in a large tree, such as a home directory.
+std::optional<fs::path> node_folder_within(const fs::path& top) {
+  constexpr std::size_t folders_max = 1000;
+  std::vector<fs::path> folders{top};
+  for (std::size_t next = 0; next < std::min(folders.size(), folders_max); ++next) {
+    std::error_code error;
+    for (const fs::path& found : node_files_in(folders[next], error)) {
+      if (is_node_folder(found)) return found;
+      if (fs::is_directory(fs::symlink_status(found, error))) folders.push_back(found);
+    }
+  }
+  return std::nullopt;
+}
+
+Failure sync_file(const fs::path& path) {
+  const int file = ::open(path.c_str(), O_RDONLY | O_NONBLOCK | O_CLOEXEC);
+  if (file < 0) return {};  // It is gone, or it is a parent that this user may not read.
+  const int error = ::fsync(file) != 0 ? errno : 0;
+  ::close(file);
+  if (error == 0 || error == EINVAL || error == ENOTSUP) return {};
+  return {exit_code::storage, cannot("sync", path, error).text};
+}
+
+// Syncs a file, or a folder with all that the node keeps in it.
+Failure sync_tree(const fs::path& path) {
+  // Closing a descriptor of RocksDB's lock file would release the lock.
+  if (path.filename() == "LOCK") return {};
+  std::error_code ignored;
+  for (const fs::path& file : node_files_in(path, ignored)) {
+    if (fs::is_symlink(file, ignored)) continue;
+    if (Failure failure = sync_tree(file)) return failure;
+  }
+  return sync_file(path);
+}
+
 Failure check_can_create_folder(const fs::path& parent) {
   std::string probe = parent / ".move-XXXXXX";
   if (::mkdtemp(probe.data()) == nullptr) return cannot("create a folder in", parent, errno);
@@ -195,6 +236,34 @@ Failure prepare_data_folder(const std::string& path) {
           is_open ? "the file system of " + path +
                         " has no modes: make sure that no other user can write there"
                   : ""};
+}
+
+Failure refuse_misplaced_data(const std::string& path) {
+  std::error_code ignored;
+  if (path.empty() || fs::exists(path + "/identity", ignored)) return {};
+  const fs::path parent = fs::absolute(path + "/..", ignored).lexically_normal();
+  const auto found = is_node_folder(parent) ? parent : node_folder_within(path);
+  if (!found) return {};
+  return {exit_code::usage,
+          raft::detail::without_secrets(path) + " is no node's data directory, but " +
+              found->native() +
+              " is; start this node with --data=" + input::quoted_for_shell(*found) +
+              ", or move those files here; for a new node, choose a directory elsewhere"};
+}
+
+Failure secure_node_files(const std::string& path) {
+  for (const char* name : our_names) {
+    const std::string file = path + "/" + name;
+    std::error_code ignored;  // Some file systems have no modes.
+    fs::permissions(file, fs::perms::group_all | fs::perms::others_all, fs::perm_options::remove,
+                    ignored);
+    if (Failure failure = sync_tree(file)) return failure;
+  }
+  // The names of those files, and the name of the directory itself.
+  for (const std::string& folder : {path, path + "/.."}) {
+    if (Failure failure = sync_file(folder)) return failure;
+  }
+  return {};
 }
 
 Failure refuse_foreign_folder(const std::string& path) {

@@ -27,6 +27,12 @@ FolderContent content_of(const std::string& path);
 /// Warns if it is in use for something else.
 Failure prepare_data_folder(const std::string& path);
 
+/// Fails if `path` has no identity, but its parent or a folder within it is a node's directory.
+Failure refuse_misplaced_data(const std::string& path);
+
+/// Makes the node's files durable and private. A tool that has copied them ensures neither.
+Failure secure_node_files(const std::string& path);
+
 /// For a command that writes to a stopped node's directory: refuses unless this user owns its log.
 Failure refuse_foreign_folder(const std::string& path);
 

@@ -44,6 +44,7 @@ bool shows_cluster(const raft::Result<JoinTarget>& answer) {
 Failure refuse_to_guess(const Options& options) {
   const bool begins = options.bootstrap || options.listed() != nullptr || options.join_wait ||
                       !options.join.empty();
+  if (Failure failure = refuse_misplaced_data(options.data)) return failure;
   if (content_of(options.data) == FolderContent::data) return {};
   if (!begins)
     return {exit_code::usage, raft::detail::without_secrets(options.data) + " holds no data. " +

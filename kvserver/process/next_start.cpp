@@ -31,6 +31,7 @@ std::set<std::string> pipes_of(const Configuration& running) {
 }  // namespace
 
 Failure check_files(const Options& options, std::vector<std::string>& warnings) {
+  if (Failure failure = refuse_misplaced_data(options.data)) return failure;
   Secrets secrets;
   if (const Failure failure = read_secrets(options, secrets))
     return {exit_code::usage, failure.text};

@@ -1,7 +1,8 @@
 """No start founds a second cluster. Each case follows the step that a refusal names."""
 import shutil
+import subprocess
 
-from cases import ADMIN, expect_in, run, wait_logged, write
+from cases import ADMIN, expect_in, output_of, run, wait_logged, write
 from rig.checks import PATIENCE, expect, wait_for
 from rig.node import Node, wait_ready, wait_voters
 from rig.ports import take_ports
@@ -143,6 +144,39 @@ def test_a_backup_on_the_wrong_node_yields_no_empty_cluster(one: Node) -> None:
     wait_logged(one.start(flags, "--restore=backup"), "--restore is ignored")
     lines = [line for line in one.logged().splitlines() if "--restore is ignored" in line]
     expect_in(lines[-1], " warning ")
+
+
+def test_data_at_another_level_yields_no_empty_cluster(one: Node) -> None:
+    fill([one.start("--bootstrap")])
+    one.stop()
+    one.log.unlink()
+    kept = one.data.rename(one.folder / "kept")
+    for place in ("node-1", "kv", "var/lib/kvserver/node-1"):
+        shutil.copytree(kept, one.data / place, ignore=shutil.ignore_patterns("reserve"))
+        for flag in ("--bootstrap", "--check-config"):
+            expect_refused(one, 2, [flag], f"--data=node-1/{place},")
+        shutil.rmtree(one.data)
+    expect_in(output_of(one, "--check-config", "--node=1", "--data=kept/new", code=2), str(kept))
+
+    for name in (".snapshot", "replaced-1"):
+        shutil.copytree(kept, one.data / name, ignore=shutil.ignore_patterns("reserve"))
+    output_of(one, "--check-config", *one.all_flags())
+    one.data.rename(kept / "copies")
+    (kept / "copies/.snapshot").rename(kept / "copy")
+    kept.rename(one.data)
+    expect_data(one.start("--bootstrap"))
+
+
+def test_a_copy_gets_back_its_modes_and_its_reserve(one: Node) -> None:
+    fill([one.start("--bootstrap", "--store=rocksdb")])
+    one.stop()
+    subprocess.run("mv node-1 old && cp -r --sparse=always old node-1 && chmod -R go+rX node-1",
+                   shell=True, cwd=one.folder, check=True)
+    expect_data(one.start())
+    for path in one.data.iterdir():
+        expect(path.stat().st_mode & 0o077 == 0, f"others can read {path}")
+    wait_for([one], lambda: (one.data / "log/reserve").stat().st_blocks * 512 >= 64 << 20,
+             "the reserve takes up space", PATIENCE)
 
 
 run(globals())

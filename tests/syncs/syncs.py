@@ -173,6 +173,9 @@ def server_rows() -> Iterator[Row]:
     certify = command(KVSERVER, "certificates", "--dir=new/tls", HOST)
     bootstrap = start_and_stop("--bootstrap", "--store=rocksdb")
     yield Row("kvserver.bootstrap", bootstrap)
+    yield Row("kvserver.start-on-copy", start_and_stop(), [bootstrap],
+              ["name node-1", "name node-1/snapshots", "content node-1/*/*.sst",
+               "content node-1/snapshots/*"])
     yield Row("kvserver.recover",
               command(KVSERVER, "recover", "--data=node-1", "--keep=1", "--yes"), [bootstrap])
     yield Row("kvserver.replace", steps("move-node-files"), [files],
