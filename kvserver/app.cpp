@@ -168,24 +168,38 @@ class App {
   }
 
   Failure read_secrets() {
-    if (Failure failure = read_own_secrets()) return failure;
+    if (Failure failure = kv::read_secrets(options_, secrets_)) return failure;
+    for (const std::string& warning : secrets_.warnings) log_.warning(warning);
     auto contacts = read_contacts(options_);
     if (!contacts) return {exit_code::usage, contacts.error().detail};
     contacts_ = *std::move(contacts);
     return {};
   }
 
-  // All of the files are good, or none is used.
-  Failure read_own_secrets() {
+  // All files of TLS are good, or none is used.
+  Failure reload_certificates(std::vector<std::string>& warnings) {
     Secrets read;
-    if (Failure failure = kv::read_secrets(options_, read)) return failure;
-    if (node_ && options_.tls && !options_.tls->authority.empty()) {
+    if (Failure failure = read_certificates(options_, read)) return failure;
+    if (options_.tls && !options_.tls->authority.empty()) {
       const auto accepted = node_->reload_tls();
       if (!accepted) return {exit_code::usage, accepted.error().detail};
     }
-    secrets_ = std::move(read);
-    for (const std::string& warning : secrets_.warnings) log_.warning(warning);
+    secrets_.tls = std::move(read.tls);
+    secrets_.expiry = std::move(read.expiry);
+    warnings.insert(warnings.end(), read.warnings.begin(), read.warnings.end());
     return {};
+  }
+
+  Failure reload_tokens(std::vector<std::string>& warnings) {
+    if (!secrets_.tokens) return {};
+    const auto [tokens, outcome] = secrets_.tokens->reload(options_.token_file);
+    if (tokens) secrets_.tokens = tokens;
+    if (outcome) {
+      warnings = tokens->warnings();
+      return {};
+    }
+    if (tokens) log_.warning("what was deleted from " + options_.token_file + " is revoked");
+    return {exit_code::usage, outcome.error().detail};
   }
 
   void serve_with_secrets() {
@@ -433,16 +447,19 @@ class App {
   // Files are small, so this may be done where everything runs.
   void reload(const std::string& cause) {
     if (secret_files(options_).empty()) return log_.info(cause + ": there is nothing to reload");
-    if (const Failure failure = read_own_secrets()) {
-      // The error may pass by itself, as when a certificate is not valid yet.
-      if (file_watch_) file_watch_->repeat();
-      if (std::exchange(reload_error_, failure.text) == failure.text) return;
-      show_file_errors();
-      return log_.error(cause + ": the former files stay in use: " + reload_error_);
+    std::vector<std::string> warnings;
+    std::string error = reload_tokens(warnings).text;
+    if (const Failure failure = reload_certificates(warnings)) {
+      error += (error.empty() ? "" : "; ") + failure.text;
     }
-    reload_error_.clear();
+    serve_with_secrets();
+    const bool is_repeated = std::exchange(reload_error_, error) == error;
     show_file_errors();
-    if (server_) serve_with_secrets();
+    // The error may pass by itself, as when a certificate is not valid yet.
+    if (!error.empty() && file_watch_) file_watch_->repeat();
+    if (!error.empty() && is_repeated) return;
+    for (const std::string& warning : warnings) log_.warning(warning);
+    if (!error.empty()) return log_.error(cause + ": the former files stay in use: " + error);
     log_.info(cause + ": files of TLS and tokens reloaded");
   }
 

@@ -14,7 +14,7 @@ std::string_view without_bom(std::string_view text) {
   return text.starts_with(bom) ? text.substr(bom.size()) : text;
 }
 
-raft::Result<std::vector<std::string>> read_lines(const std::string& file) {
+raft::Result<std::string> read_text(const std::string& file) {
   constexpr auto unusable = raft::Errc::invalid_argument;
   std::string bytes(file_bytes_max + 1, '\0');
   std::ifstream stream(file, std::ios::binary);
@@ -29,13 +29,23 @@ raft::Result<std::vector<std::string>> read_lines(const std::string& file) {
   if (bytes.find('\0') != std::string::npos) {
     return raft::Error{unusable, "it is UTF-16 or no text; save it as UTF-8"};
   }
+  return std::string(without_bom(bytes));
+}
+
+std::vector<std::string> lines_of(std::string_view text) {
   std::vector<std::string> lines;
-  for (std::string_view rest = without_bom(bytes); !rest.empty();) {
+  for (std::string_view rest = text; !rest.empty();) {
     lines.emplace_back(rest.substr(0, rest.find_first_of("\r\n")));
     rest.remove_prefix(lines.back().size());
     rest.remove_prefix(rest.starts_with("\r\n") ? 2 : std::min<std::size_t>(rest.size(), 1));
   }
   return lines;
+}
+
+raft::Result<std::vector<std::string>> read_lines(const std::string& file) {
+  const auto text = read_text(file);
+  if (!text) return text.error();
+  return lines_of(*text);
 }
 
 }  // namespace kv::input

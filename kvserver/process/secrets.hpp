@@ -29,6 +29,9 @@ std::vector<std::string> secret_files(const Options& options);
 /// yet valid: a later start may then succeed with the same files.
 Failure read_secrets(const Options& options, Secrets& secrets);
 
+/// The same for the TLS files alone.
+Failure read_certificates(const Options& options, Secrets& secrets);
+
 /// Loads the TLS settings and the token for calling the --join addresses. By default, the servers
 /// at those addresses must have certificates from the cluster's CA. With --http-cert or --join-ca,
 /// a certificate must instead match the host name and be issued by --join-ca or a system CA.

@@ -30,7 +30,7 @@ TEST_CASE("tokens let clients and nodes in until they are taken back", "[S04][sy
   CHECK(stranger.get("/readyz").status == 200);
   CHECK(cluster.client(2).put("/v1/kv/a", "1").status == 201);
 
-  write_secret(tokens, "admin second\nwrite  prefix=ci/\n");
+  write_secret(tokens, "admin first\nadmin second\nwrite  prefix=ci/\n");
   cluster.hang_up(2);
   cluster.wait_logged(2, "the former files stay in use");
   HttpClient first(cluster.http(2), std::chrono::seconds(10), "", "first");
