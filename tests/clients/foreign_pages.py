@@ -34,10 +34,10 @@ def check(browser, node, site):
             browser.open(f"{site}/{page}")
             browser.wait(lambda: answers() > before, f"{page} reaches the node")
             same((page, node.ask("GET", "/v1/kv/kept").body), (page, b"1"))
-    browser.open(f"{url}/del?key=kept")  # As if typed, and the refusal is not reused.
-    same(node.ask("GET", "/v1/kv/kept").status, 404)
-    browser.open(f"{url}/set?key=kept&value=2")
-    same(node.ask("GET", "/v1/kv/kept").body, b"2")
+    for path in ("set?key=kept&value=2", "del?key=kept"):  # As a link in a mail is opened.
+        before = answers()
+        browser.open(f"{url}/{path}")
+        same((path, answers() > before, node.ask("GET", "/v1/kv/kept").body), (path, True, b"1"))
 
 
 def check_prerender(node):

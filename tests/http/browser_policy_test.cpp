@@ -72,7 +72,9 @@ TEST_CASE("pages of other origins are refused", "[http][web-pages]") {
   const char* const ours = "http://127.0.0.1:6000";
   const Row rows[] = {
       {"curl", 200, Method::get, set, from(nullptr, nullptr, nullptr, "curl/7.88.1")},
-      {"typed into the browser", 200, Method::get, set, from("none", nullptr, nullptr, browser)},
+      {"a link in a mail", 403, Method::get, set, from("none", nullptr, nullptr, browser)},
+      {"one that deletes", 403, Method::get, "/del?key=a", from("none", nullptr, nullptr, browser)},
+      {"a typed read", 200, Method::get, "/get?key=a", from("none", nullptr, nullptr, browser)},
       {"the dashboard", 200, Method::put, "/v1/kv/a", from("same-origin", ours, nullptr, browser)},
       {"the same without https", 200, Method::put, "/v1/kv/a", from(nullptr, ours)},
       {"an image", 403, Method::get, set, from("cross-site", nullptr)},
