@@ -287,10 +287,15 @@ Answer transfer_leadership(Service& service, Call& call) {
     if (!id) throw bad_request(R"(to is the id of a voter, for example {"to":2})");
     to = {*id};
   }
-  const auto members = co_await service.cache().members(call.reading());
-  if (to && members.membership->find(to) == nullptr) throw no_member(to);
-  const auto moved = co_await service.cache().finish(
-      call.access, service.cache().backend().transfer_leadership(to));
+  Backend& backend = service.cache().backend();
+  call.reading();
+  // This read only waits for a leader. A new leader that cannot commit would never serve it.
+  if (!backend.position().leader) co_await service.cache().members(call.access);
+  const auto moved = co_await service.cache().finish(call.access, backend.transfer_leadership(to));
+  if (!moved && moved.code() == raft::Errc::invalid_argument && to &&
+      backend.status().membership.membership->find(to) == nullptr) {
+    throw no_member(to);
+  }
   // libraft does not wait for a target that is silent, so the deadline need not have passed.
   if (!moved && moved.code() == raft::Errc::timed_out && !moved.error().detail.empty()) {
     throw Problem{ProblemCode::timeout, moved.error().detail};

@@ -151,6 +151,30 @@ def transfer_succeeds_while_commits_stand_still(_: None) -> None:
             put(sound)
 
 
+def transfer_succeeds_at_a_leader_that_has_never_committed(_: None) -> None:
+    with founded(5, "--snapshot-log-bytes=1MiB") as cluster:
+        former = cluster.leader()
+        lagging, other, leader, target = cluster.others(former)
+        lagging.stop()
+        last = former.status()["last_index"]
+        while leader.status()["first_index"] <= last + 1:
+            put(former, "filler", os.urandom(200_000))
+        cluster.wait(lambda: leader.status()["last_index"] == former.status()["last_index"],
+                     "the next leader has the whole log")
+        with cluster.network.refusing_dials_to(leader.number):
+            with cluster.network.holding(links([target], [lagging])):  # Only `leader` can win.
+                for node in (other, former):
+                    node.stop(kill=True)
+                lagging.start()
+                cluster.leadership([lagging, leader, target])
+            reply = leader.ask("GET", "/v1/kv/filler?timeout=1s")
+            expect(reply.status == 504, f"a read at the new leader gets {reply.status}")
+            reply = leader.ask("POST", "/v1/cluster/leader?timeout=60s",
+                               json.dumps({"to": target.number}))
+            expect(reply.status == 204, f"the transfer gets {reply}")
+            put(target)
+
+
 def voter_with_a_small_limit_is_named(_: None) -> None:
     with founded(3, "--max-data=64MiB") as cluster:
         leader = cluster.leader()
@@ -170,21 +194,29 @@ def voter_with_a_small_limit_is_named(_: None) -> None:
                 expect(warning in each and each.startswith(f"node {small.number} "), each)
 
 
-def full_cache_with_equal_limits_gets_no_such_warning(_: None) -> None:
+def full_cache_with_similar_limits_gets_no_such_warning(_: None) -> None:
     with founded(2, "--max-data=1MiB") as cluster:
         leader = cluster.leader()
         put(leader, "first", bytes(1_048_000))
         put(leader, "second", bytes(1_000))
         cluster.wait(lambda: all(node.status()["bytes"] > 1 << 20 for node in cluster.nodes),
                      "the data exceeds the limit")
-        warnings = kvctl_status(cluster.nodes)["warnings"]
-        expect(not any("has a --max-data" in each for each in warnings), f"{warnings}")
+        follower = cluster.others(leader)[0]
+        follower.stop()
+        follower.flags.remove("--max-data=1MiB")
+        follower.start("--max-data=1000KiB")
+        cluster.wait(lambda: all(node.status()["bytes"] > 1 << 20 for node in cluster.nodes),
+                     "the follower is back")
+        for asked in (cluster.nodes, [leader], [follower]):
+            warnings = kvctl_status(asked)["warnings"]
+            expect(not any("has a --max-data" in each for each in warnings), f"{warnings}")
 
 
 CASES = [leader_stays_while_its_followers_are_apart, old_voters_stay_while_the_new_ones_are_apart,
          learner_that_reaches_only_the_leader_gets_no_vote,
-         transfer_succeeds_while_commits_stand_still, voter_with_a_small_limit_is_named,
-         full_cache_with_equal_limits_gets_no_such_warning]
+         transfer_succeeds_while_commits_stand_still,
+         transfer_succeeds_at_a_leader_that_has_never_committed, voter_with_a_small_limit_is_named,
+         full_cache_with_similar_limits_gets_no_such_warning]
 
 if __name__ == "__main__":
     sys.exit(run_cases(CASES, None, sys.argv[3:]))
