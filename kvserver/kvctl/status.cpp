@@ -190,20 +190,18 @@ std::uint64_t size_in(const json::value& status, const char* name) {
 void warn_of_small_limits(const json::value& best, Health& health) {
   const std::uint64_t data = size_in(best, "bytes");
   std::uint64_t usual = 0;
-  std::set<std::uint64_t> limits;
   for (const json::value& node : health.nodes) {
     if (field(node, "role") == "leader") usual = size_in(node.at("status"), "max_data");
-    if (is_voter(node)) limits.insert(size_in(node.at("status"), "max_data"));
   }
-  // The last write to a full cache takes the data a little above a limit that all voters share.
-  if (limits.size() == 1 && data < usual + usual / 8) return;
   for (const json::value& node : health.nodes) {
     const std::uint64_t limit = size_in(node.at("status"), "max_data");
-    if (!is_voter(node) || limit == 0 || (limit >= data && 2 * limit >= usual)) continue;
+    // The last write takes a full cache a little above its limit, and hosts' defaults differ.
+    const bool is_exceeded = data >= limit + limit / 8;
+    if (!is_voter(node) || limit == 0 || (!is_exceeded && 2 * limit >= usual)) continue;
     health.warnings.push_back(
         "node " + field(node, "id") + " has a --max-data of " + size_text(limit) +
-        (limit < data ? ", below the data size of " + size_text(data)
-                      : ", less than half of the leader's " + size_text(usual)) +
+        (is_exceeded ? ", below the data size of " + size_text(data)
+                     : ", less than half of the leader's " + size_text(usual)) +
         "; raise it, because it applies to the whole cluster while that node leads");
   }
 }
