@@ -256,7 +256,7 @@ void sync_names_in(const fs::path& folder) {
   const int file = ::open(folder.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
   const int error = file < 0 || ::fsync(file) != 0 ? errno : 0;
   if (file >= 0) ::close(file);
-  if (error == 0 || error == EACCES || error == EINVAL) return;
+  if (error == 0 || error == EACCES || error == EINVAL || error == ENOTSUP) return;
   throw std::system_error(error, std::generic_category(), "cannot sync " + folder.string());
 }
 
