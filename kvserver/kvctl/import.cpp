@@ -1,32 +1,17 @@
-// `kvctl import`: writes the keys of a list in the order of its lines, one batch at a time.
+// `kvctl import`: writes the keys of a list in their order, one batch at a time.
 #include <unistd.h>
 
 #include <boost/json/array.hpp>
 #include <boost/json/serialize.hpp>
 #include <span>
 
-#include "kvserver/input/lines.hpp"
-#include "kvserver/input/values.hpp"
 #include "kvserver/kvctl/commands.hpp"
 #include "kvserver/kvctl/input.hpp"
 #include "kvserver/kvctl/listed_key.hpp"
+#include "kvserver/kvctl/object_reader.hpp"
 
 namespace kvctl {
 namespace {
-
-// Returns false at the end of the input.
-bool read_line(std::FILE* input, std::string& line) {
-  // JSON spends up to six characters on a byte of the value. The rest is for the other fields.
-  constexpr std::size_t line_bytes_max = 7 * value_bytes_max;
-  line.clear();
-  for (int byte = getc_unlocked(input); byte != EOF; byte = getc_unlocked(input)) {
-    if (byte == '\n') return true;
-    if (line.size() == line_bytes_max) throw Failure(Exit::file, "the line is too long");
-    line.push_back(static_cast<char>(byte));
-  }
-  if (std::ferror(input) != 0) throw unreadable_input();
-  return !line.empty();
-}
 
 // A permanent key needs an explicit 0, or it would get the server's --default-ttl.
 std::string ttl_parameter(const ListedKey& listed) {
@@ -46,11 +31,11 @@ class Importer {
     std::uint64_t expired = 0;
   };
 
-  explicit Importer(Cache& cache) : cache_(cache) {}
+  Importer(Cache& cache, std::FILE* input) : cache_(cache), reader_(input) {}
 
   // If it throws, all keys before the line that the error names have been written.
-  Counts run(std::FILE* input) {
-    while (auto listed = next_key(input)) {
+  Counts run() {
+    while (auto listed = next_key()) {
       if (listed->ttl == std::chrono::milliseconds(0)) {
         ++counts_.expired;
       } else {
@@ -67,15 +52,12 @@ class Importer {
     std::uint64_t line_number = 0;
   };
 
-  std::optional<ListedKey> next_key(std::FILE* input) try {
-    for (++line_number_; read_line(input, line_); ++line_number_) {
-      const std::string_view text = kv::input::trim(kv::input::without_bom(line_));
-      if (!text.empty()) return parse_listed_line(text);
-    }
-    return std::nullopt;
+  std::optional<ListedKey> next_key() try {
+    const auto object = reader_.next();
+    return object ? std::optional(parse_listed_key(*object)) : std::nullopt;
   } catch (Failure& failure) {
     flush();
-    add_position(failure, line_number_);
+    add_position(failure, reader_.line());
     throw;
   }
 
@@ -86,7 +68,7 @@ class Importer {
     const bool is_repeated = std::ranges::any_of(
         batch_, [&](const Write& earlier) { return earlier.listed.key == listed.key; });
     if (is_repeated || batch_.size() == operations_max || batch_bytes_ + bytes > bytes_max) flush();
-    batch_.push_back({std::move(listed), line_number_});
+    batch_.push_back({std::move(listed), reader_.line()});
     batch_bytes_ += bytes;
   }
 
@@ -140,9 +122,8 @@ class Importer {
   }
 
   Cache& cache_;
-  std::string line_;
-  std::uint64_t line_number_ = 0;  // Of `line_`, counted from 1.
-  std::vector<Write> batch_;       // The keys that are read but not yet sent. All are distinct.
+  ObjectReader reader_;
+  std::vector<Write> batch_;  // The keys that are read but not yet sent. All are distinct.
   std::size_t batch_bytes_ = 0;
   Counts counts_;
   ProgressLine progress_;
@@ -153,7 +134,7 @@ class Importer {
 Exit import_keys(Cache& cache, const Arguments& arguments) {
   const Input input = open_input(arguments.words.empty() ? "-" : arguments.words.front());
   if (::isatty(::fileno(input.get())) != 0) print_note("Type the lines, and then Ctrl-D.");
-  const auto [written, expired] = Importer(cache).run(input.get());
+  const auto [written, expired] = Importer(cache, input.get()).run();
   if (expired != 0) {
     print_note("kvctl: warning: keys skipped for a ttl of 0 or less: " + std::to_string(expired));
   }

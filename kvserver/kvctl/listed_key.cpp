@@ -2,9 +2,9 @@
 
 #include <algorithm>
 #include <array>
-#include <boost/json/parse.hpp>
 
 #include "kvserver/input/base64.hpp"
+#include "kvserver/input/values.hpp"
 #include "kvserver/kvctl/failure.hpp"
 
 namespace kvctl {
@@ -43,11 +43,18 @@ std::optional<std::string> listed_bytes(const boost::json::object& line, const s
 
 std::optional<std::chrono::milliseconds> listed_ttl(const boost::json::object& line) {
   // The server refuses more, but a node whose clock lags may list a little more.
-  constexpr double seconds_max = 100.0 * 365 * 86'400;
+  constexpr std::chrono::seconds ttl_max = std::chrono::days(100 * 365);
   const boost::json::value* const ttl = given_field(line, "ttl");
   if (ttl == nullptr) return std::nullopt;
-  if (!ttl->is_number()) throw Failure(Exit::file, "ttl must be a number of seconds");
-  const std::chrono::duration<double> left(std::clamp(ttl->to_number<double>(), 0.0, seconds_max));
+  const auto* const text = ttl->if_string();
+  if (const auto given = text != nullptr ? kv::input::duration(text->subview()) : std::nullopt) {
+    return std::chrono::ceil<std::chrono::milliseconds>(std::min<raft::Duration>(*given, ttl_max));
+  }
+  if (!ttl->is_number()) {
+    throw Failure(Exit::file, "ttl must be a number of seconds, or a duration such as 1h30m");
+  }
+  const std::chrono::duration<double> left(
+      std::clamp(ttl->to_number<double>(), 0.0, static_cast<double>(ttl_max.count())));
   return std::chrono::ceil<std::chrono::milliseconds>(left);
 }
 
@@ -79,27 +86,18 @@ boost::json::object listed_line(const boost::json::object& item) {
   return line;
 }
 
-ListedKey parse_listed_line(std::string_view line) {
-  boost::json::parse_options flat;
-  flat.max_depth = 1;
-  boost::system::error_code error;
-  const boost::json::value parsed = boost::json::parse(line, error, {}, flat);
-  const boost::json::object* const object = parsed.if_object();
-  if (object == nullptr) {
-    throw Failure(Exit::file, R"(expected one JSON object in UTF-8 on each line, with strings as )"
-                              R"(its key and value, such as {"key":"k","value":"v"})");
-  }
+ListedKey parse_listed_key(const boost::json::object& line) {
   // Ignoring a misspelt ttl would make the key permanent.
-  for (const auto& each : *object) {
+  for (const auto& each : line) {
     if (std::ranges::count(listed_fields, std::string_view(each.key())) == 0) {
       throw unknown_field();
     }
   }
-  auto key = listed_bytes(*object, "key");
+  auto key = listed_bytes(line, "key");
   if (!key || key->empty()) throw Failure(Exit::file, "the key is missing or empty");
-  auto value = listed_bytes(*object, "value");
+  auto value = listed_bytes(line, "value");
   if (!value) throw Failure(Exit::file, "the value is missing, as in a list made with --keys");
-  return {std::move(*key), std::move(*value), listed_ttl(*object), listed_pin(*object)};
+  return {std::move(*key), std::move(*value), listed_ttl(line), listed_pin(line)};
 }
 
 }  // namespace kvctl

@@ -5,7 +5,6 @@
 #include <chrono>
 #include <optional>
 #include <string>
-#include <string_view>
 
 namespace kvctl {
 
@@ -21,6 +20,6 @@ struct ListedKey {
 boost::json::object listed_line(const boost::json::object& item);
 
 // Throws a Failure if the line is invalid or has no value. The message never quotes the line.
-ListedKey parse_listed_line(std::string_view line);
+ListedKey parse_listed_key(const boost::json::object& line);
 
 }  // namespace kvctl

@@ -159,10 +159,39 @@ def an_edited_file_is_read_and_can_be_read_again(kvctl):
     expect(shown.startswith(b"\r\x1b[K2 keys written") and shown.endswith(b"\r\x1b[K3\n"), shown)
 
 
+def ordinary_json_is_read_unless_it_is_cut_short(kvctl):
+    rows = [{"key": "form/a", "value": '}],{"', "ttl": "1h"},
+            {"key": "form/b", "value": "", "ttl": "3600"}]
+    array = json.dumps(rows, indent=2)
+    for text in (array, json.dumps(rows), "".join(json.dumps(row, indent="\t") for row in rows),
+                 "[]" + "\n".join(json.dumps([row]) for row in rows)):
+        same(kvctl(IMPORT, data=text.encode()), b"2\n")
+        same([(each["key"], each["value"], 3000 < each["ttl"] <= 3600)
+              for each in kvctl.json("list form/")], [(r["key"], r["value"], True) for r in rows])
+        kvctl("delete form/ --prefix")
+    for end in (1, 20, array.index("},\n") + 1, array.index("},\n") + 2, -3, -1):
+        kvctl.fails(9, "cut short", IMPORT, data=array[:end].encode())
+    for old, new in (("},\n", "}\n"), ("}\n]", "},\n]")):
+        kvctl.fails(9, "expected JSON", IMPORT, data=array.replace(old, new).encode())
+    kvctl.fails(9, "line 7, with 1 key written: ttl must be", IMPORT,
+                data=array.replace("3600", "").encode())
+
+
+def a_long_array_is_not_held_in_memory(kvctl):
+    item = line("skipped", "v" * 1000, ttl=0).strip()
+    process = kvctl.start(IMPORT)
+    process.stdin.write(b"[")
+    for _ in range(100):
+        process.stdin.write((item + b",") * 1000)
+    peak = re.search(r"VmHWM:\s+(\d+)", pathlib.Path(f"/proc/{process.pid}/status").read_text())
+    same(process.communicate(item + b"]", PATIENCE)[0], b"0\n")
+    expect(int(peak[1]) < 80_000, f"100 MB of input take {peak[1]} KiB")
+
+
 def an_expired_key_never_becomes_permanent(kvctl):
-    data = b"".join(line(f"late/{ttl}", ttl=ttl) for ttl in (0, -1, -0.0, 1e-9))
+    data = b"".join(line(f"late/{ttl}", ttl=ttl) for ttl in (0, -1, -0.0, "0s", 1e-9))
     code, output, errors = kvctl.run("import --json", data=data)
-    same((code, json.loads(output), b"skipped" in errors), (0, {"imported": 1, "expired": 3}, True))
+    same((code, json.loads(output), b"skipped" in errors), (0, {"imported": 1, "expired": 4}, True))
     same([each for each in kvctl.json("list late/") if each.get("ttl") != 1], [])
 
 
@@ -176,18 +205,18 @@ def a_bad_line_stops_the_import_after_the_lines_before_it(kvctl):
             *(("value_base64 is not Base64", line("bad/kept", None, value_base64=text))
               for text in ("ab!d", "abcde", "YQ==YQ==", "\u00e4")),
             ("pin must be true or false", line("bad/kept", pin="no")),
-            ("ttl must be", line("bad/kept", ttl="0")),
+            *(("ttl must be", line("bad/kept", ttl=ttl)) for ttl in ("", "soon", "keep", True)),
             ("there is a field that is not one of key, key_base64, value, value_base64, index, "
              "size, ttl, pin;", line("a", tll=5)),
-            *(("expected one JSON object in UTF-8 on each line, with strings as its key and value",
-               text + b"\n") for text in (
-                b'{"key":"bad/kept","value":"cu', b"[]", b"{", line("a").strip() + b"\0",
+            *(("expected JSON objects", text + b"\n") for text in (
+                b'{"key":"bad/kept","value":"cu', b"[[", b"[,", b"]", b",", b"{", b"\0", b"5",
                 line("a", {"b": 1}), line("a").decode().encode("utf-16")))]):
         kvctl.fails(9, f"stopped at line 3, with 1 key written: {words}", "import",
                     data=line("bad/before", str(number)) + b"\n" + bad + line("bad/after"))
         same(stored(kvctl, "bad/"), {"bad/before": str(number), "bad/kept": "old"})
-    for words, file in (("No such file", "absent"), ("a directory", "."), ("long", "/dev/zero")):
+    for words, file in (("No such file", "absent"), ("a directory", "."), ("JSON", "/dev/zero")):
         kvctl.fails(9, words, "import", file)
+    kvctl.fails(9, "too long", "import", data=b'{"key":"' + b"k" * 7 * VALUE_MAX)
 
 
 def a_failed_write_names_its_line(kvctl):
@@ -206,6 +235,7 @@ def a_failed_write_names_its_line(kvctl):
 CASES = [the_manual_names_the_largest_keys, a_prefix_arrives_equal,
          a_copy_fails_if_its_list_ends_early, a_copy_within_a_cluster_does_not_read_its_own_writes,
          exports_of_other_stores_are_converted, pins_are_set_shown_kept_and_copied,
+         ordinary_json_is_read_unless_it_is_cut_short, a_long_array_is_not_held_in_memory,
          an_edited_file_is_read_and_can_be_read_again, an_expired_key_never_becomes_permanent,
          a_bad_line_stops_the_import_after_the_lines_before_it, a_failed_write_names_its_line]
 
