@@ -21,7 +21,7 @@ Exit report(const Arguments& arguments, const std::string& sentence, const json:
 }
 
 // Reports that node `id` was removed, and prints the commands that retire it. Its service must be
-// disabled before its data directory is deleted. Only that directory records the removal, so a node
+// disabled before its data directory is moved. Only that directory records the removal, so a node
 // restarted without it would rejoin.
 Exit report_removal(const Arguments& arguments, std::uint64_t id, const std::string& sentence,
                     const json::object& object) {
@@ -29,7 +29,8 @@ Exit report_removal(const Arguments& arguments, std::uint64_t id, const std::str
   const std::string node = std::to_string(id);
   print_note("To keep node " + node + " from joining again, run on its host, in this order:");
   print_note("  systemctl disable --now kvserver@" + node);
-  print_note("  rm -r /var/lib/kvserver/node-" + node);
+  const std::string data = "/var/lib/kvserver/node-" + node;
+  print_note("  mv -T --backup=numbered " + data + " " + data + ".old");
   return Exit::success;
 }
 

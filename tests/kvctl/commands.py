@@ -334,7 +334,7 @@ def members_come_and_go(kvctl: Kvctl, cluster: Cluster) -> None:
         code, output, steps = kvctl.run(line)
         same([code, output], [0, sentence])
         matches(steps, rf"To keep node {number} .*\n  systemctl disable --now kvserver@{number}\n"
-                rf"  rm -r /var/lib/kvserver/node-{number}\n")
+                rf"  mv -T --backup=numbered (/var/lib/kvserver/node-{number}) \1\.old\n")
 
     (four, four_words), (five, five_words) = waiting_node(), waiting_node()
     same(kvctl(f"members add {four_words} --learner"), b"added node 4 as a learner\n")

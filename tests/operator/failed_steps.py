@@ -2,7 +2,7 @@
 """failed_steps.py: makes each step of the manual's procedures fail in turn, on mocks of the tools.
 
 Catches a block that goes on after a failure, or that ends with success, when a user pastes it into
-a plain bash. Only a wait may ask again.
+a plain bash. Only a wait may ask again. Also catches a block that deletes data or tokens.
 """
 import re
 import shutil
@@ -14,7 +14,7 @@ from rig.checks import PATIENCE, expect
 from rig.process import scratch
 
 MANUAL = Path(__file__).resolve().parents[2] / "docs/server"
-TOOLS = "apt-get chown docker kubectl kvctl kvserver rm scp sed sudo systemctl".split()
+TOOLS = "apt-get chown cp docker install kubectl kvctl kvserver mv rm runuser scp sed sudo systemctl".split()
 # The steps are counted in a file, since the blocks have subshells. A step that reads a pipe waits
 # for its end, and is marked. No real program can run.
 MOCKS = "".join(f'{tool}() {{ step {tool} "$@"; }}\n' for tool in TOOLS) + r"""
@@ -72,6 +72,9 @@ def fault_of(folder, block):
 def main():
     blocks = list(procedures())
     expect(len(blocks) >= 20, "the procedures are not found")
+    for page, block in blocks:
+        expect(not re.search(r"\brm\b.*(/var/lib|tokens)|>/var/lib", block),
+               f"a block of {page} destroys data or tokens: {block}")
     with scratch() as folder:
         faults = [f"{page}: {fault}" for page, block in blocks
                   if (fault := fault_of(folder, block))]

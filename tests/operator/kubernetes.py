@@ -101,9 +101,13 @@ def kubectl(cluster: StatefulSet, words: list[str], copies: dict[str, Pod]) -> N
             output_of(pod, *(flag.replace("=/data/", f"={pod.name}/") for flag in flags))
         case ["delete", name] if name.startswith("pod/"):
             del copies[name.removeprefix("pod/")]
+        case ["patch", "pv", "$volumes", "--patch", patch]:
+            expect(json.loads(patch)["spec"]["persistentVolumeReclaimPolicy"] == "Retain", patch)
+            (cluster.pods[1].folder / "retained").mkdir()
         case ["delete", *claims]:
             for claim in claims:
-                shutil.rmtree(cluster.pods[int(claim.removeprefix("pvc/data-kvserver-"))].data)
+                pod = cluster.pods[int(claim.removeprefix("pvc/data-kvserver-"))]
+                pod.data.rename(pod.folder / "retained" / pod.name)
         case _:
             expect(words[0] == "wait", f"the test does not know kubectl {words}")
 

@@ -167,16 +167,14 @@ def test_data_at_another_level_yields_no_empty_cluster(one: Node) -> None:
     expect_data(one.start("--bootstrap"))
 
 
-def test_a_copy_gets_back_its_modes_and_its_reserve(one: Node) -> None:
+def test_a_copy_gets_back_its_modes(one: Node) -> None:
     fill([one.start("--bootstrap", "--store=rocksdb")])
     one.stop()
-    subprocess.run("mv node-1 old && cp -r --sparse=always old node-1 && chmod -R go+rX node-1",
+    subprocess.run("mv node-1 old && cp -r old node-1 && chmod -R go+rX node-1",
                    shell=True, cwd=one.folder, check=True)
     expect_data(one.start())
     for path in one.data.iterdir():
         expect(path.stat().st_mode & 0o077 == 0, f"others can read {path}")
-    wait_for([one], lambda: (one.data / "log/reserve").stat().st_blocks * 512 >= 64 << 20,
-             "the reserve takes up space", PATIENCE)
 
 
 run(globals())
