@@ -17,6 +17,8 @@ from rig.ports import HOST
 from rig.process import Process
 
 VERSION = b"HTTP/1.0 200 OK\r\n\r\nkvserver 0.1.0\n"
+# The answer to the write that opens a session, whose `cas` never holds.
+OPENED = b"HTTP/1.0 412 Precondition Failed\r\nX-Raft-Node: 1\r\n\r\n"
 
 
 def same(actual: object, expected: object) -> None:
@@ -86,7 +88,11 @@ def fake_node(answer: bytes, stalls: bool = False) -> Iterator[str]:
         with contextlib.suppress(OSError):
             while True:
                 with listener.accept()[0] as connection:
-                    is_version = connection.recv(65536).startswith(b"GET /version")
+                    request = connection.recv(65536)
+                    if b"9007199254740991" in request:
+                        connection.sendall(OPENED)
+                        continue
+                    is_version = request.startswith(b"GET /version")
                     connection.sendall(VERSION if is_version else answer)
                     if stalls and not is_version:
                         has_ended.wait()
