@@ -265,7 +265,7 @@ def test_changed_files_take_effect_without_a_signal(node: Node) -> None:
     wait_for([node], lambda: is_served(new), "the new certificate is served", PATIENCE)
     expect((status_with(token_in(old)), status_with(ADMIN)) == (401, 200), "old tokens are in use")
 
-    write(node, "new/tokens", "admin null\n")
+    write(node, "new/tokens", f"admin {ADMIN}\nadmin null\n")
     wait_logged(node, "the former files stay in use")
     expect((status_with("null"), status_with(ADMIN)) == (401, 200), "an invalid file is in use")
     (new / "tokens").write_text(f"admin {ADMIN[::-1]}\n")
@@ -329,7 +329,7 @@ def test_a_later_certificate_of_a_ca_file_is_read_or_explained(node: Node) -> No
 
     for saved, cause in ((later.encode("utf-8-sig"), ""),
                          (b"\n# The next CA\n" + later.replace("\n", "\r\n").encode(), ""),
-                         (textwrap.indent(later, "# ").encode(), ""),
+                         ((textwrap.indent(later, "# ") + later).encode(), ""),
                          (b"\n" + later.encode("utf-8-sig"), "byte order mark"),
                          (later.encode("utf-16"), "UTF-16"),
                          (later.encode("utf-16-be"), "UTF-16"),
