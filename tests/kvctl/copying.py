@@ -136,7 +136,8 @@ def exports_of_other_stores_are_converted(kvctl):
         return skip("jq is missing")
     exports = {
         "etcdctl": '{"header":{"revision":3},"kvs":[{"key":"c2hvcC9h","create_revision":2,'
-                   '"value":"/wA="},{"key":"c2hvcC9l","create_revision":3}],"count":2}',
+                   '"value":"/wA="},{"key":"c2hvcC9l","create_revision":3},'
+                   '{"key":"c2hvcC9s","create_revision":4,"value":"eA==","lease":7587}]}',
         "consul": json.dumps([{"key": "shop/a", "flags": 0, "value": "/wA="},
                               {"key": "shop/e", "flags": 0, "value": ""}], indent="\t")}
     for tool, export in exports.items():
