@@ -1,6 +1,7 @@
 include(${CMAKE_CURRENT_SOURCE_DIR}/model.cmake)
 
 raft_test(core_scenarios_test QUICK SOURCES
+  scenarios_clock.cpp
   scenarios_commit.cpp
   scenarios_election.cpp
   scenarios_flow.cpp

@@ -29,6 +29,7 @@ Cluster::Cluster(Setup setup) : setup_(std::move(setup)), now_(setup_.clock), ra
   add(setup_.learners, Role::learner);
   std::sort(founding->members.begin(), founding->members.end(),
             [](const Member& a, const Member& b) { return a.id < b.id; });
+  founding->version = setup_.version;
   checkers_.founded(founding);
   SnapshotMeta base{{}, {}, {{}, founding}};
   for (const Member& member : founding->members) add_node(member.id, base);
@@ -85,16 +86,27 @@ void Cluster::start(Node& node) {
   node.core = std::make_unique<core::Core>(
       node.options, core::Recovered{node.entries.recover(node.disk), {node.applied.size()}}, now_);
   checkers_.life_begins(view(node), {});
-  feed(node, [](core::Core&) {});
+  feed(node, [&](core::Core& core) { tell_date(node, core); });
 }
 
 // --- time ---
+
+void Cluster::tell_date(const Node& node, core::Core& core) const {
+  if (node.date_offset) core.set_date(now_.time_since_epoch() + *node.date_offset, now_);
+}
+
+void Cluster::tick(Node& node) {
+  feed(node, [&](core::Core& core) {
+    tell_date(node, core);
+    core.tick(now_);
+  });
+}
 
 void Cluster::tick(NodeId id, Duration duration) {
   const Instant end = now_ + duration;
   do {
     now_ = std::min(end, now_ + setup_.timing.tick);
-    feed(live(id), [&](core::Core& core) { core.tick(now_); });
+    tick(live(id));
   } while (now_ < end);
 }
 
@@ -103,7 +115,7 @@ void Cluster::run_for(Duration duration) {
   while (now_ < end) {
     now_ = std::min(end, now_ + setup_.timing.tick);
     for (auto& [id, node] : nodes_) {
-      if (node.core) feed(node, [&](core::Core& core) { core.tick(now_); });
+      if (node.core) tick(node);
     }
     settle();
   }
@@ -122,7 +134,7 @@ bool Cluster::run_until(const std::function<bool()>& condition, Duration limit) 
 
 void Cluster::campaign(NodeId id) {
   now_ = std::max(now_, live(id).core->election_deadline());
-  feed(live(id), [&](core::Core& core) { core.tick(now_); });
+  tick(live(id));
 }
 
 void Cluster::elect(NodeId id) {

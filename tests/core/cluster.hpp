@@ -34,6 +34,7 @@ struct Setup {
   std::vector<NodeId> learners;
   std::vector<NodeId> strangers;  ///< Run with an empty disk, members of nothing yet.
 
+  ClusterVersion version;
   bool pre_vote = true;
   std::set<NodeId> without_pre_vote;  ///< Off for these alone.
   bool check_quorum = true;
@@ -68,6 +69,8 @@ class Cluster {
   Instant now() const { return now_; }
   /// The clock of all goes on; nobody's timer runs.
   void pass(Duration duration) { now_ += duration; }
+  /// From its next tick on, the node's date is the clock plus this. Without it, it has no date.
+  void set_date_offset(NodeId id, Duration offset) { node(id).date_offset = offset; }
   /// The clock goes on and this node alone notices, every tick of it.
   void tick(NodeId id, Duration duration);
   /// The clock goes on, every live node ticks, and after each tick all messages are delivered.
@@ -225,6 +228,7 @@ class Cluster {
     std::unique_ptr<core::Core> core;        ///< Null while it is down.
     core::Previous previous;
     bool in_turn = false;
+    std::optional<Duration> date_offset;
 
     std::deque<PersistWork> batches;
     bool disk_held = false;
@@ -245,6 +249,8 @@ class Cluster {
   void add_node(NodeId id, const SnapshotMeta& base);
   void write_initial_log(NodeId id, Node& node);
   void start(Node& node);
+  void tell_date(const Node& node, core::Core& core) const;
+  void tick(Node& node);
   Node& node(NodeId id);
   const Node& node(NodeId id) const;
   Node& live(NodeId id);

@@ -67,6 +67,7 @@ struct HandWorker final : replica::Worker {
 
 struct HandDriver final : replica::Driver {
   Instant now() override { return time; }
+  Duration date() override { return time.time_since_epoch() + date_offset; }
   void wake(GroupId) override {
     if (std::exchange(next_wake_throws, false)) throw std::bad_alloc();
     ++wakes;
@@ -93,6 +94,7 @@ struct HandDriver final : replica::Driver {
   bool has_time_for_one_job = false;  ///< Each apply job sets `is_out_of_time`.
   bool next_wake_throws = false;
   Instant time{std::chrono::hours(1)};
+  Duration date_offset{0};  ///< 0: the date is unset.
   int wakes = 0;
   std::map<NodeId, InstanceId> directories;  ///< Of connected peers, where a test cares.
   std::set<NodeId> judged_again;

@@ -285,6 +285,22 @@ TEST_CASE("probes wake a replica only if they bring news", "[replica][sleep]") {
   CHECK_FALSE(leader.is_asleep());
 }
 
+// Catches a step that counts as part of the next outage.
+TEST_CASE("a sleeping replica stores its date after a step, and sleeps again", "[replica][sleep]") {
+  HandGroup group(3);
+  group.connect();
+  HandNode& node = group.node(group.follower());
+  node.driver.date_offset = std::chrono::years(70);
+  for (const NodeId each : group.ids()) group.node(each).driver.lets_sleep = true;
+  REQUIRE(group.run_until([&] { return node.replica->is_asleep(); }));
+  const DatedTime& stored = node.replica->core().durable_hard_state().dated;
+  const Duration before = stored.founding_date();
+  node.driver.date_offset += std::chrono::hours(1);
+  group.run_for(std::chrono::seconds(1));
+  CHECK(stored.founding_date() == before + std::chrono::hours(1));
+  CHECK(group.run_until([&] { return node.replica->is_asleep(); }));
+}
+
 TEST_CASE("any word of a member wakes a leader that fell asleep without it", "[replica][sleep]") {
   HandGroup group(3);
   group.connect();

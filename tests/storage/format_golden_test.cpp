@@ -78,6 +78,22 @@ TEST_CASE("the final tombstone of a deleted group is as documented", "[storage][
   CHECK(storage::is_deleted(disk.engine(), group));
 }
 
+TEST_CASE("the dates of format 4 are as documented", "[storage][format]") {
+  const HardState dated{{5}, {2}, {4}, Duration(500), {}, {{5}, {Duration(9)}, Duration(1000)}};
+  CHECK(util::hexadecimal(storage::encode_record(storage::hard_state_key(group), dated)) ==
+        "5831522a04050000000000000002000000000000000400000000000000f401000000000000000000"
+        "00000000000000000000000000000000000000000000000000000000000000000000000000050000"
+        "00000000000900000000000000e803000000000000");
+  const auto members =
+      std::make_shared<const Membership>(Membership{{{{1}, {0, 10}, "a"}}, {}, {4, 1}});
+  const SnapshotMeta backup{{{5}, {6}}, {Duration(9)}, {{1}, members}, Duration(1000)};
+  CHECK(util::hexadecimal(storage::encode_snapshot_head(backup, "")) ==
+        "52414654534e41500457000000"
+        "05000000000000000600000000000000090000000000000001000000000000000100000001000000"
+        "0000000000000000000000000a000000000000000100000061010000000000000000000400000001"
+        "000000e80300000000000000000000");
+}
+
 TEST_CASE("the identity file is as documented", "[storage][format][DU-18]") {
   sim::Disk disk;
   check_done(storage::write_identity(

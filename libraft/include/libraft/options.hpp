@@ -144,6 +144,9 @@ struct Founding {
   /// The cluster that this node founds begins with the data that its DurableStateMachine has
   /// already. The other nodes start empty and receive it as a snapshot.
   bool from_store = false;
+  /// A cluster that begins with a backup advances the log's clock by the backup's age, so that what
+  /// has expired since stays expired. Off: the clock continues from the backup's last entry.
+  bool adds_backup_age = true;
 };
 
 // The four ways to start. Each gives a GroupOptions::founding, whose other fields may then be set.

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstddef>
+#include <cstdint>
 #include <memory>
 #include <optional>
 #include <span>
@@ -16,13 +17,24 @@ namespace raft {
 struct AppliedEntry {
   Index index{};
   Term term{};
-  /// Never falls; the only clock that a state machine may use. It stands still between two entries,
-  /// so a read compares an expiry with the time of the last apply.
+  /// Never falls; the only clock that a state machine may use. To learn the time without a command,
+  /// see StateMachine::next_deadline().
   LogTime time{};
   BytesView command{};  ///< Valid during the call.
   /// In force at this entry. A release that changes what a command does keeps the old behaviour for
   /// entries of the old `version.machine`, since other replicas applied those by the old rules.
   ClusterVersion version{};
+};
+
+/// When a state machine wants to be told the time.
+struct Deadline {
+  /// `since_version` is the GroupOptions::machine_version of the first release of the program that
+  /// has on_time(): 1 for a new service. Replicas of earlier releases would differ, so the deadline
+  /// is ignored until the cluster has that version.
+  Deadline(LogTime due, std::uint32_t since_version) : time(due), machine_version(since_version) {}
+
+  LogTime time;
+  std::uint32_t machine_version;
 };
 
 /// A frozen view of a state machine, read from front to back. Later applies do not change it. Used
@@ -109,6 +121,21 @@ class StateMachine {
     static_cast<void>(remembered);
     return false;
   }
+
+  /// The earliest time at which something in the state falls due; absent: nothing waits. When that
+  /// time has come, the leader logs an entry, and each replica calls on_time(). Asked after
+  /// applies, for a durable machine before commit(). It must be quick, and depend on the state
+  /// alone.
+  virtual std::optional<Deadline> next_deadline() const { return std::nullopt; }
+
+  /// Handles all that is due at `entry.time`, which may be nothing. Deterministic, like apply(),
+  /// but `entry.command` is empty, and readers of the log do not see the entry. While there is a
+  /// deadline, it is also called first in each term, before any linearizable read. If the deadline
+  /// does not advance, calls slow down to one a second. Needs version 4 of the library.
+  ///
+  /// A command can come between the deadline and this call, so apply() still compares with
+  /// `entry.time`.
+  virtual void on_time(const AppliedEntry& entry) { static_cast<void>(entry); }
 
   /// This machine if it has that base class, else null. Do not override these: libraft calls them
   /// in place of dynamic_cast, which crashes on a machine that is compiled with -fno-rtti.

@@ -102,8 +102,8 @@ struct BootClock {
 };
 using Instant = BootClock::time_point;
 
-/// The time of a log's entries. Each leader continues from the last entry's time by its own clock.
-/// It never falls, is equal on all nodes, and stands still without a leader. Use it for expiry, so
+/// The time of a log's entries. It never falls, and is equal on all nodes. A new leader adds the
+/// time that has passed since the last entry, and continues by its own clock. Use it for expiry, so
 /// that all replicas agree.
 struct LogTime {
   Duration since_founding{0};
@@ -125,7 +125,7 @@ struct ClusterVersion {
 };
 
 /// The newest ClusterVersion::library that this release can run. It runs all earlier ones too.
-inline constexpr std::uint32_t newest_library_version = 3;
+inline constexpr std::uint32_t newest_library_version = 4;
 
 std::string to_string(Index);
 std::string to_string(Term);

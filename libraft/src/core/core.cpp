@@ -386,9 +386,11 @@ void Core::send_confirmed() {
 // one exception: the commit that makes this node a member. Without it, a restarted node would take
 // its later removal for that of a newcomer whose entry was never committed.
 void Core::stage_batch(bool with_entries) {
+  update_dated_time();
   const bool must_write = hard_.term != written_hard_.term || hard_.vote != written_hard_.vote ||
                           hard_.lease_seen != written_hard_.lease_seen ||
                           hard_.erased != written_hard_.erased ||
+                          (hard_.dated != written_hard_.dated && !full_since_) ||
                           (named_by_ && written_hard_.commit < *named_by_);
   if (!must_write && !(with_entries && log_.has_unstaged())) return;
   PersistWork work;

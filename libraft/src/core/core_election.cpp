@@ -222,8 +222,7 @@ void Core::become_leader() {
   leader_lost_ = false;
   timeout_min_ = options_.timing.election_timeout;
   Leader leader(options_.limits);
-  leader.time_at_start = log_.last_time();
-  leader.clock_at_start = now_;
+  start_clock(leader, campaigning()->estimates);
   leader.term_start = log_.last_index().next();
   role_ = std::move(leader);
   for (const Member& member : membership().membership->members) {
@@ -306,7 +305,7 @@ void Core::on(const Message& message, const VoteRequest& request) {
   role_ = Follower{};
   timeout_min_ = options_.timing.election_timeout;  // Time for the candidate to win.
   reset_election_timer();
-  claim(message.from, VoteReply{true});
+  claim(message.from, VoteReply{true, estimate_for(request.last)});
 }
 
 /// Drops a vote that has not left yet. A new connection may lead to another data directory than the
@@ -322,7 +321,10 @@ void Core::withhold_vote(NodeId candidate) {
 void Core::on(const Message& message, const VoteReply& reply) {
   Candidate* const candidate = campaigning();
   if (candidate == nullptr) return;
-  candidate->votes.emplace(message.from, reply.granted);
+  const bool is_new = candidate->votes.emplace(message.from, reply.granted).second;
+  if (is_new && reply.granted && membership().membership->is_voter(message.from)) {
+    candidate->estimates.add(reply.estimate, now_);
+  }
   count_votes();
 }
 

@@ -28,7 +28,8 @@ Result<std::uint64_t> Core::request_read(bool lease, Instant now, NodeId asker) 
 /// (thesis 6.4).
 bool Core::serves_reads() const {
   const Leader* leader = leader_state();
-  return leader != nullptr && hard_.commit >= leader->term_start;
+  return leader != nullptr && hard_.commit >= leader->term_start &&
+         hard_.commit >= leader->reads_held_for;
 }
 
 bool Core::lease_serves() const {

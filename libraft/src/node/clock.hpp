@@ -1,4 +1,4 @@
-// The only clock of the library: CLOCK_BOOTTIME, which goes on while the machine is suspended.
+// The clock of the library's timers: CLOCK_BOOTTIME, which goes on while the machine is suspended.
 #pragma once
 
 #include <libraft/types.hpp>

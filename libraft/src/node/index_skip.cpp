@@ -162,6 +162,7 @@ Result<void> recover_group(GroupId lost, GroupId fresh, StateMachine& state, Mem
   next->hard_state.term = base->last.term;
   next->hard_state.commit = next->last = base->last.index;
   next->last_time = base->time;
+  next->hard_state.dated = log->dated_in(base->last.term);
   PersistWork work = replica::founding_work(*next, self.id, {self});
   work.base = *base;
   storage::KvBatch batch;
@@ -183,9 +184,11 @@ Result<SnapshotMeta> import_backup(const std::string& path, const std::vector<Me
   // may have left a copy under another file name, which the write below would not replace.
   if (const auto none = files.recover([](EntryId) { return false; }); !none) return none.error();
   storage::SnapshotFiles::Contents contents(**folder, name, *std::move(head));
-  const SnapshotMeta meta = first_snapshot(contents.meta(), Term{}, founders);
+  SnapshotMeta meta = first_snapshot(contents.meta(), Term{}, founders);
+  // The snapshot must equal those that other nodes write, so only the caller gets the date.
+  const Duration founding_date = std::exchange(meta.founding_date, {});
   const util::ProgressLog::Step step{"copying the backup", verified->bytes, "bytes"};
-  return files.write(meta, contents.head_records(), [&](std::size_t max) -> Result<Bytes> {
+  auto written = files.write(meta, contents.head_records(), [&](std::size_t max) -> Result<Bytes> {
     progress.report(step, step.total - contents.remaining());
     if (contents.remaining() > 0) return contents.read(max);
     // Verify the backup again after copying it. If the backup changed meanwhile, the copy's freshly
@@ -195,6 +198,8 @@ Result<SnapshotMeta> import_backup(const std::string& path, const std::vector<Me
     if (storage::is_same_file(*again, *verified)) return Bytes();
     return Error{Errc::corrupt, "backup " + path + " has changed while it was read"};
   });
+  if (written) written->founding_date = founding_date;
+  return written;
 }
 
 }  // namespace raft::node

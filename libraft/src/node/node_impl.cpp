@@ -241,6 +241,8 @@ std::string Node::Impl::address() const {
 
 Instant Node::Impl::now() { return node::boot_time_now(); }
 
+Duration Node::Impl::date() { return std::chrono::system_clock::now().time_since_epoch(); }
+
 replica::Home Node::Impl::home() const {
   // No peer can know a port that the system has just chosen.
   const Result<Address> listen = parse_address(options_.listen);

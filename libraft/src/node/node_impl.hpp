@@ -100,6 +100,7 @@ class Node::Impl final : private replica::HostDriver {
 
   // --- replica::HostDriver ---
   Instant now() override;
+  Duration date() override;
   replica::Home home() const override;
   void wake() override;
   bool stores(GroupId id) override;

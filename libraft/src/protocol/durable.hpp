@@ -28,6 +28,18 @@ struct Erasure {
   bool operator==(const Erasure&) const = default;
 };
 
+/// What the clock of a term's leader showed at a date of this node. Since version 4.
+struct DatedTime {
+  Term term{};  ///< 0: not known.
+  LogTime time{};
+  Duration date{0};  ///< Since 1970.
+
+  /// The date minus the log's time, which stays the same while both clocks run right.
+  Duration founding_date() const { return date - time.since_founding; }
+  explicit operator bool() const { return term != Term{}; }
+  bool operator==(const DatedTime&) const = default;
+};
+
 /// What must survive a power cut besides the log (thesis figure 3.1).
 struct HardState {
   Term term;
@@ -35,6 +47,7 @@ struct HardState {
   Index commit;            ///< May lag behind: written with other changes.
   Duration lease_seen{0};  ///< The longest lease ever promised; 0: none.
   Erasure erased{};
+  DatedTime dated{};
 
   bool operator==(const HardState&) const = default;
 };
@@ -71,6 +84,14 @@ struct RecoveredLog {
     const MembershipPtr& newest =
         (memberships.empty() ? base.membership : memberships.back()).membership;
     return newest != nullptr ? newest->version : ClusterVersion{};
+  }
+
+  /// The stored date, if it is of the last entry's term, as the date of a log that continues this
+  /// one in `term`.
+  DatedTime dated_in(Term term) const {
+    const DatedTime& dated = hard_state.dated;
+    return dated && dated.term == term_at(last) ? DatedTime{term, dated.time, dated.date}
+                                                : DatedTime{};
   }
 
   /// Absent outside of the log and its base.

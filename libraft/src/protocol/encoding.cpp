@@ -142,6 +142,16 @@ auto fields_of_3(Is<ProposeRequest> auto& of) { return std::tie(of.chain); }
 auto fields_of_3(Is<VersionReply> auto& of) { return std::tie(of.health, of.is_full); }
 auto fields_of_3(Is<DigestReply> auto& of) { return std::tie(of.is_copy, of.is_split, of.is_void); }
 
+// --- fields that version 4 appends ---
+
+auto fields(Is<TimeEstimate> auto& of) { return std::tie(of.source, of.time); }
+auto fields(Is<DatedTime> auto& of) { return std::tie(of.term, of.time, of.date); }
+
+auto fields_of_4(Is<LeaderMark> auto& of) { return std::tie(of.time); }
+auto fields_of_4(Is<VoteReply> auto& of) { return std::tie(of.estimate); }
+auto fields_of_4(Is<HardState> auto& of) { return std::tie(of.dated); }
+auto fields_of_4(Is<SnapshotMeta> auto& of) { return std::tie(of.founding_date); }
+
 /// Calls `visit` with each field that the value has in this version.
 template <class Value, class Visit>
 void for_each_field(Value& value, std::uint32_t version, Visit visit) {
@@ -153,6 +163,9 @@ void for_each_field(Value& value, std::uint32_t version, Visit visit) {
   if constexpr (requires { fields_of_3(value); }) {
     if (version >= 3) std::apply(visit_all, fields_of_3(value));
   }
+  if constexpr (requires { fields_of_4(value); }) {
+    if (version >= 4) std::apply(visit_all, fields_of_4(value));
+  }
 }
 
 // --- values that an older version cannot express ---
@@ -161,7 +174,14 @@ static std::uint32_t version_needed(const Membership& membership) {
   return membership.version.library;
 }
 
-static std::uint32_t version_needed(const HardState& state) { return state.erased ? 2 : 1; }
+static std::uint32_t version_needed(const HardState& state) {
+  if (state.dated) return 4;
+  return state.erased ? 2 : 1;
+}
+
+static std::uint32_t version_needed(const SnapshotMeta& meta) {
+  return meta.founding_date != Duration{0} ? 4 : 1;
+}
 
 static std::uint32_t version_needed(const Is<Compare, CompareRequest> auto& comparison) {
   return comparison.trusted ? 3 : 1;
@@ -266,6 +286,10 @@ static bool is_valid(DigestReply::State state) {
 }
 
 static bool is_valid(Health::State state) { return state <= Health::State::healing; }
+
+static bool is_valid(TimeEstimate::Source source) {
+  return source <= TimeEstimate::Source::monotonic;
+}
 
 static bool is_valid(Purpose purpose) {
   return purpose >= Purpose::control && purpose <= Purpose::introduce;

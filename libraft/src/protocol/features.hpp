@@ -27,6 +27,8 @@ enum class Feature : std::uint8_t {
   log_reading = 3,
   /// Client sessions that have made only one request count against a separate session limit.
   newcomers_apart = 3,
+  dates = 4,      ///< The hard state and backups say at which date the log's clock showed a time.
+  deadlines = 4,  ///< A state machine that has a deadline is told the time of each no-op.
 };
 
 /// A node refuses a peer that speaks only older wire versions. Stored data and a group's cluster

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <variant>
 #include <vector>
@@ -30,9 +31,10 @@ struct ReadRound {
 /// What every message of a leader to a peer carries besides its purpose.
 struct LeaderMark {
   PeerSession session;
-  ReadRound round;          ///< The newest begun.
-  Index commit;             ///< Never above what the receiver has, or gets with this message.
-  Duration lease_asked{0};  ///< The election timeout to be promised; 0: none.
+  ReadRound round;                ///< The newest begun.
+  Index commit;                   ///< Never above what the receiver has, or gets with this message.
+  Duration lease_asked{0};        ///< The election timeout to be promised; 0: none.
+  std::optional<LogTime> time{};  ///< By the leader's clock, now. Since version 4.
 
   bool operator==(const LeaderMark&) const = default;
 };
@@ -89,8 +91,23 @@ struct VoteRequest {
   bool operator==(const VoteRequest&) const = default;
 };
 
+/// What a voter takes for the log's present time.
+struct TimeEstimate {
+  enum class Source : std::uint8_t {
+    none,
+    dated,      ///< The voter has restarted, and measures the gap by its date.
+    monotonic,  ///< The voter has run since it heard the leader.
+  };
+
+  Source source = Source::none;
+  LogTime time{};
+
+  bool operator==(const TimeEstimate&) const = default;
+};
+
 struct VoteReply {
   bool granted = false;
+  TimeEstimate estimate{};  ///< For the term of the candidate's last entry. Since version 4.
 
   bool operator==(const VoteReply&) const = default;
 };
@@ -133,6 +150,8 @@ struct SnapshotMeta {
   EntryId last;  ///< The last entry that the snapshot covers.
   LogTime time;  ///< Of that entry.
   LoggedMembership membership;
+  /// Only in a backup: see DatedTime::founding_date(); 0: not known. Since version 4.
+  Duration founding_date{0};
 };
 
 /// A snapshot file as a whole.

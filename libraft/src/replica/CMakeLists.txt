@@ -10,7 +10,8 @@ raft_layer(replica TOGETHER SOURCES
   members/versions.cpp
   repair/comparisons.cpp repair/digest.cpp repair/healer.cpp repair/repair.cpp repair/standing.cpp
   repair/survivor.cpp repair/verdict.cpp
-  requests/callers.cpp requests/forwarded.cpp requests/forwarding.cpp requests/log_reading.cpp
+  requests/callers.cpp requests/deadlines.cpp requests/forwarded.cpp requests/forwarding.cpp
+  requests/log_reading.cpp
   requests/overload.cpp requests/requests.cpp requests/results.cpp requests/waiting.cpp
   sleep/node_heartbeats.cpp sleep/sleep.cpp
   snapshots/compaction.cpp snapshots/disk_share.cpp snapshots/log_sizes.cpp

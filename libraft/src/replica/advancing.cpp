@@ -42,6 +42,7 @@ void Replica::machine_changed(bool was_healing) {
 void Replica::prepare(const lifecycle::Job& job, lifecycle::Workpiece& piece) {
   requests_.prepare_reads(job.reads, piece);
   piece.begun = sleep_.last_look();
+  dated_of_job_ = core_.hard_state().dated;
   piece.wants_digest = !job.entries.empty() && repair_.comparisons().begins_at(*job.entries.back());
 }
 

@@ -30,6 +30,17 @@ bool is_member(const core::Core& core, NodeId id, InstanceId directory) {
          core.log().membership_at(core.commit()).membership->names(id, directory);
 }
 
+void log_dated_gap(const util::Log& log, const std::string& cause, Duration gap) {
+  const std::string line = cause + " advances the log's clock by ";
+  if (gap < core::dated_gap_max) {
+    const auto tenths = gap / std::chrono::milliseconds(100);
+    RAFT_LOG(log, info,
+             line + std::to_string(tenths / 10) + "." + std::to_string(tenths % 10) + " s");
+  } else {
+    RAFT_LOG(log, warning, line + "a year, the most that dates may add; check the nodes' dates");
+  }
+}
+
 Context::Context(Self own, GroupOptions chosen, Ports given, RecoveredLog recovered,
                  std::unique_ptr<Machine> state, lifecycle::FirstState& first,
                  lifecycle::MachineRunner::Listener& listener)

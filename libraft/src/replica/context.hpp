@@ -42,6 +42,9 @@ inline Duration campaign_delay(std::uint32_t priority, const Timing& timing) {
 /// Whether the latest or the committed membership lists node `id` with the instance id `directory`.
 bool is_member(const core::Core& core, NodeId id, InstanceId directory);
 
+/// Logs what dates have added to the log's clock. `cause` is the subject of the sentence.
+void log_dated_gap(const util::Log& log, const std::string& cause, Duration gap);
+
 /// The leader's snapshot, which this replica needs and has declined for lack of space.
 struct UnfitSnapshot {
   SnapshotInfo file;

@@ -97,6 +97,8 @@ class Driver {
   virtual ~Driver() = default;
   /// The present instant of CLOCK_BOOTTIME, or of the simulated clock; never cached. Any thread.
   virtual Instant now() = 0;
+  /// The wall clock, since 1970. It may be unset, wrong, or step. Any thread.
+  virtual Duration date() { return {}; }
   /// Asks for one more turn of the group, after the present one.
   virtual void wake(GroupId group) = 0;
   /// The same for all groups of the node.
@@ -151,7 +153,8 @@ struct Home {
 class HostDriver {
  public:
   virtual ~HostDriver() = default;
-  virtual Instant now() = 0;  ///< See Driver::now().
+  virtual Instant now() = 0;              ///< See Driver::now().
+  virtual Duration date() { return {}; }  ///< See Driver::date().
   virtual Home home() const = 0;
   virtual Transport& transport() = 0;
   /// Asks for one more turn of the host, after the present one.

@@ -72,6 +72,7 @@ Replica::Replica(const Self& self, const GroupOptions& options, RecoveredLog rec
                  }),
       repair_(context_, sleep_, requests_, snapshots_, standing_of(first.marks)) {
   if (!options.founding.initial_members.empty()) core_.leave_term_of_erasure();
+  core_.set_date(ports.driver.date(), core_.now());
   context_.applied = applied.last.index;
   context_.applied_membership = applied.membership;
   if (context_.is_healing()) {
@@ -138,7 +139,7 @@ Ticket Replica::await_membership(Index after, Done done) {
 }
 
 std::unique_ptr<SnapshotReader> Replica::back_up() {
-  return std::make_unique<Backup>(context_.machine.capture_for_backup());
+  return std::make_unique<Backup>(context_.machine.capture_for_backup(), dated_of_job_);
 }
 
 Index Replica::index_of_read() const { return context_.machine.index_of_read(); }
@@ -159,7 +160,9 @@ void Replica::tick() try {
   core_.disk_is_full(context_.shortage().has_value(), now);
   core_.decline_leadership(!upkeep_.may_lead());
   if (does_leaders_work(now)) core_.excuse_machine(now);
+  core_.set_date(context_.ports.driver.date(), now);
   core_.tick(now);
+  requests_.deadlines().look(now);
   requests_.expire();
   requests_.leave_former_leaders();
   context_.machine.go_on();
@@ -240,7 +243,9 @@ bool Replica::is_quiet(Instant now) const {
 /// The host asks a sleeping replica this once a second.
 bool Replica::needs_to_wake(Instant now) const {
   return context_.shortage() || context_.machine.has_trouble() || sleep_.has_outdated_health(now) ||
-         !repair_.comparisons().is_idle(now) || !snapshots_.compaction().share().is_idle();
+         !repair_.comparisons().is_idle(now) || !snapshots_.compaction().share().is_idle() ||
+         requests_.deadlines().is_near(now) ||
+         core_.new_dated_time(context_.ports.driver.date(), now);
 }
 
 // --- the turn ---
@@ -395,6 +400,10 @@ void Replica::observe(const core::Note& note) {
       break;
     case NoteKind::became_leader:
       ++context_.counters.elections_won;
+      if (core_.is_leader() && core_.leader_state()->added_by_dates > Duration{0}) {
+        log_dated_gap(context_.ports.log, "the outage, measured by the voters' dates,",
+                      core_.leader_state()->added_by_dates);
+      }
       break;
     case NoteKind::membership_committed:
       log_change_of_members(note.index);

@@ -167,6 +167,7 @@ class Replica final : lifecycle::MachineRunner::Listener {
   Repair repair_;
   Upkeep upkeep_{context_, sleep_, requests_, versions_};
 
+  DatedTime dated_of_job_;  ///< A copy for the machine's running job, which may not ask the core.
   Instant led_since_{};
   std::optional<Instant> leader_lost_at_;  ///< When the former leader was last heard from.
   Duration elected_in_{};

@@ -347,6 +347,7 @@ Result<void> LogStore::stage_deletion(KvBatch& batch) const {
 
 void LogStore::stage_tombstone(HardState kept, EntryId last, KvBatch& batch) const {
   kept.commit = Index{};
+  kept.dated = {};
   kept.erased.term = kept.term;
   kept.erased.last = std::max(kept.erased.last, last);
   const Bytes key = hard_state_key(group_);

@@ -85,6 +85,7 @@ Result<void> Bootstrap::take_first_state() {
   founded_on_.hard_state.commit = state->last.index;
   founded_on_.last = state->last.index;
   founded_on_.last_time = state->time;
+  backup_founding_date_ = std::exchange(state->founding_date, {});
   founded_on_.base = *std::move(state);
   const Result<void> fits =
       check_version(start_.self().id, newest_version(options_), founded_on_.version());
@@ -193,6 +194,7 @@ Result<RecoveredLog> Bootstrap::found(const Gathering& founders) {
                    : ClusterId{own->instance.low, own->instance.high ^ own->boot.value};
   RecoveredLog before = founded_on_;
   before.hard_state.term = std::max(before.hard_state.term, founders.term());
+  before.last_time = time_after_backup();
   PersistWork work = founding_work(before, own->node, members,
                                    founders.shared_version(accepted_version(options_)));
   if (founded_on_.last > Index{}) work.base = founded_on_.base;
@@ -214,7 +216,21 @@ Result<RecoveredLog> Bootstrap::found(const Gathering& founders) {
                (founded_on_.last > Index{}
                     ? " and the state of entry " + to_string(founded_on_.base.last)
                     : ""));
+  if (before.last_time > founded_on_.last_time) {
+    log_dated_gap(ports_.log, "the age of the backup",
+                  before.last_time.since_founding - founded_on_.last_time.since_founding);
+  }
   return founded;
+}
+
+/// The time of the first entry. The other founders have no date of the backup, so the election
+/// cannot add its age.
+LogTime Bootstrap::time_after_backup() const {
+  const Duration date = ports_.driver.date();
+  const bool is_known = backup_founding_date_ != Duration{0} && core::is_date_set(date);
+  if (!is_known || !options_.founding.adds_backup_age) return founded_on_.last_time;
+  const LogTime estimate{date - backup_founding_date_ - core::date_tolerance};
+  return core::advance_by_dates(founded_on_.last_time, estimate);
 }
 
 std::string Bootstrap::waiting_for() const {

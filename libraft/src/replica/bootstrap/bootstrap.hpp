@@ -71,6 +71,7 @@ class Bootstrap {
   bool name_founders();
   void answered_gathering(const Result<Introduction>& introduction);
   Result<RecoveredLog> found(const Gathering& founders);
+  LogTime time_after_backup() const;
   void answered_claim(const Introduction& introduction);
   Result<void> answer(const FoundingRequest& request, NodeId from, const Replica* replica,
                       bool is_joining);
@@ -83,6 +84,7 @@ class Bootstrap {
   const Events events_;
   std::optional<Gathering> gathering_;
   RecoveredLog founded_on_;  ///< The initial state: empty, a backup, or the machine's own data.
+  Duration backup_founding_date_{0};  ///< See SnapshotMeta::founding_date.
   Instant no_founding_before_{};
   /// The last dialler of another wire version, and until when it postpones the bootstrap.
   std::string other_version_at_;

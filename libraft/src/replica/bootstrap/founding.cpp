@@ -42,6 +42,7 @@ PersistWork founding_work(const RecoveredLog& log, NodeId founder, std::vector<M
   work.hard_state = log.hard_state;
   work.hard_state->term = entry.term;
   work.hard_state->vote = founder;
+  work.hard_state->dated = log.dated_in(entry.term);
   work.entries.push_back(std::make_shared<const Entry>(std::move(entry)));
   return work;
 }

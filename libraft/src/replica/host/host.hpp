@@ -157,6 +157,7 @@ class Host : public TransportHandler, public Driver {
 
   // --- Driver, for its groups ---
   Instant now() override { return driver_.now(); }
+  Duration date() override { return driver_.date(); }
   void wake(GroupId group) override;
   Budgets& budgets() override { return budgets_; }
   bool has_time_to_apply() const override { return apply_time_ < apply_time_max; }

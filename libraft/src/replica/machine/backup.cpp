@@ -1,5 +1,6 @@
 #include "replica/machine/backup.hpp"
 
+#include <algorithm>
 #include <utility>
 
 #include "storage/snapshot_format.hpp"
@@ -7,11 +8,15 @@
 
 namespace raft::replica {
 
-Backup::Backup(Result<Capture> capture) : capture_(std::move(capture)) {
+Backup::Backup(Result<Capture> capture, const DatedTime& dated) : capture_(std::move(capture)) {
   if (!capture_) return;
   if (capture_->meta.last.index == Index{}) {
     capture_ = Error{Errc::conflict, "nothing is applied yet"};
     return;
+  }
+  // The clock of an earlier term may be ahead of the state's.
+  if (dated.term >= capture_->meta.last.term) {
+    capture_->meta.founding_date = std::max(dated.founding_date(), Duration{0});
   }
   next_ = storage::encode_snapshot_head(capture_->meta, capture_->records);
   crc_ = util::crc32c(next_);

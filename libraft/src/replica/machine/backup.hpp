@@ -5,6 +5,7 @@
 
 #include <libraft/error.hpp>
 #include <libraft/state_machine.hpp>
+#include "protocol/durable.hpp"
 #include "replica/machine/machine.hpp"
 
 namespace raft::replica {
@@ -13,7 +14,8 @@ namespace raft::replica {
 /// complete. If the capture has failed, the first read() returns its error.
 class Backup final : public SnapshotReader {
  public:
-  explicit Backup(Result<Capture> capture);
+  /// `dated` is the node's HardState::dated, from which a restore learns the backup's age.
+  Backup(Result<Capture> capture, const DatedTime& dated);
 
   Result<Bytes> read(std::size_t max) override;
 

@@ -116,14 +116,24 @@ Result<std::vector<Outcome>> Machine::apply(std::span<const EntryPtr> entries) {
         applied_.membership = {entry->index, *membership};
         membership_changed_ = true;
         follow_version();
+      } else if (std::holds_alternative<Noop>(entry->body) && ask_for_deadline()) {
+        machine_.on_time({entry->index, entry->term, entry->time, {}, version()});
       }
       applied_.last = entry->id();
       applied_.time = entry->time;
       outcomes_.push_back(std::move(outcome));
     }
     oldest_session_.store(sessions_.longest_silence(applied_.time), std::memory_order_relaxed);
+    deadline_.store(ask_for_deadline().value_or(no_deadline), std::memory_order_relaxed);
     return write_out();
   });
+}
+
+std::optional<LogTime> Machine::ask_for_deadline() const {
+  if (!has(version(), Feature::deadlines)) return std::nullopt;
+  const std::optional<Deadline> deadline = machine_.next_deadline();
+  if (!deadline || deadline->machine_version > version().machine) return std::nullopt;
+  return deadline->time;
 }
 
 void Machine::follow_version() {

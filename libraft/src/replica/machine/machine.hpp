@@ -50,6 +50,12 @@ class Machine {
   /// See Status::oldest_session. Any thread.
   Duration oldest_session() const { return oldest_session_.load(std::memory_order_relaxed); }
 
+  /// As of the last apply(); absent: none, or the version in force ignores it. Any thread.
+  std::optional<LogTime> next_deadline() const {
+    const LogTime time = deadline_.load(std::memory_order_relaxed);
+    return time == no_deadline ? std::nullopt : std::optional(time);
+  }
+
   /// The last applied entry, with its time and the membership.
   const SnapshotMeta& applied() const { return applied_; }
 
@@ -73,9 +79,12 @@ class Machine {
   const SkippedCommands& skipped() const { return skipped_; }
 
  private:
+  static constexpr LogTime no_deadline{Duration::max()};
+
   Result<Capture> capture(std::unique_ptr<SnapshotReader> (StateMachine::*freeze)());
   ClusterVersion version() const { return applied_.membership.membership->version; }
   void follow_version();
+  std::optional<LogTime> ask_for_deadline() const;
   void expect(std::span<const EntryPtr> entries);
   Result<Bytes> execute(const Entry& entry, const Command& command);
   Bytes apply_one(const Entry& entry, const Command& command);
@@ -88,6 +97,7 @@ class Machine {
   SnapshotMeta applied_;
   SkippedCommands skipped_;
   std::atomic<Duration> oldest_session_{};
+  std::atomic<LogTime> deadline_{no_deadline};
 
   // Since the last commit. Of two records of one key the later counts.
   bool membership_changed_ = false;

@@ -249,7 +249,9 @@ void Requests::begin(Ticket ticket, Proposal& proposal) {
 
 void Requests::begin(Ticket ticket, Read& read) {
   const NodeId asker = callers_.at(ticket).from;
-  const Result<std::uint64_t> asked = core_.request_read(read.lease, sleep_.now(), asker);
+  const Instant now = sleep_.now();
+  deadlines_.look(now);
+  const Result<std::uint64_t> asked = core_.request_read(read.lease, now, asker);
   if (!asked) return refused(ticket, asked.error());
   callers_.wait_for(ticket, {Awaited::read_index, *asked});
 }
@@ -272,7 +274,7 @@ void Requests::begin(Ticket ticket, Change& change) {
 
 void Requests::begin(Ticket ticket, Transfer& transfer) {
   const Instant now = sleep_.now();
-  // The next leader continues from the time of the last entry, also after a restart of this node.
+  // A successor that runs library version 3 continues from the time of the last entry.
   if (transfer.target != core_.id() && core_.has_space() && !context_.shortage())
     core_.record_time(now);
   const Result<NodeId> successor = core_.transfer_leadership(transfer.target, now);

@@ -11,6 +11,7 @@
 
 #include "replica/context.hpp"
 #include "replica/requests/callers.hpp"
+#include "replica/requests/deadlines.hpp"
 #include "replica/requests/overload.hpp"
 #include "replica/requests/results.hpp"
 #include "replica/sleep/sleep.hpp"
@@ -88,6 +89,8 @@ class Requests {
 
   const Callers& callers() const { return callers_; }
   Results& results() { return results_; }
+  Deadlines& deadlines() { return deadlines_; }
+  const Deadlines& deadlines() const { return deadlines_; }
 
  private:
   // Defined in requests.cpp.
@@ -137,6 +140,7 @@ class Requests {
   std::uint64_t last_question_;
   Callers callers_{last_question_ / 2 + 1};
   Results results_;
+  Deadlines deadlines_{context_};
   Overload overload_{context_.options.timing.election_timeout};
   /// The term that follow_term() last saw. A new term ends the current chain: the sequence of
   /// proposals that one leader must append in order (see Callers).

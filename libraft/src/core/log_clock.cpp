@@ -1,0 +1,96 @@
+#include "core/log_clock.hpp"
+
+#include <algorithm>
+
+#include "protocol/encoding.hpp"
+
+namespace raft::core {
+namespace {
+
+using Source = TimeEstimate::Source;
+
+constexpr Duration first_set_date =
+    std::chrono::sys_days(std::chrono::year(2025) / 1 / 1).time_since_epoch();
+
+/// Leaves a leader room to count on without reaching what cannot be encoded.
+constexpr Duration estimate_max(term_limit / 2);
+
+Duration offset_of(LogTime time, Instant now) {
+  return time.since_founding - now.time_since_epoch();
+}
+
+LogTime time_by(Duration offset, Instant now) {
+  return {std::clamp(offset + now.time_since_epoch(), Duration{0}, estimate_max)};
+}
+
+}  // namespace
+
+bool is_date_set(Duration date) { return date >= first_set_date && date < Duration(term_limit); }
+
+LogTime advance_by_dates(LogTime last, LogTime estimate) {
+  return std::clamp(estimate, last, LogTime{last.since_founding + dated_gap_max});
+}
+
+void LogClock::heard(Term term, LogTime time, Instant now) {
+  const Duration offset = offset_of(time, now);
+  Reading& reading = readings_[term];
+  if (reading.source != Source::monotonic) {
+    reading = {Source::monotonic, offset, offset, {}, time, now};
+    return;
+  }
+  if (time < reading.last_time) return;
+  // Only time that passes on both clocks counts. After a pause or a partition, the messages that
+  // were held up arrive at once, and must not push the earlier offset out.
+  reading.period +=
+      std::min(now - reading.last_at, time.since_founding - reading.last_time.since_founding);
+  reading.last_time = time;
+  reading.last_at = now;
+  reading.offset = std::max(reading.offset, offset);
+  reading.next_offset = std::max(reading.next_offset, offset);
+  if (reading.period < patience_) return;
+  reading.offset = reading.next_offset;
+  reading.next_offset = offset;
+  reading.period = {};
+}
+
+void LogClock::resume(const DatedTime& stored, Duration date, Instant now) {
+  if (!stored || !is_date_set(date) || date < stored.date) return;
+  const Duration offset = offset_of(stored.time, now) + (date - stored.date);
+  readings_.try_emplace(stored.term, Reading{Source::dated, offset});
+}
+
+TimeEstimate LogClock::estimate(Term term, Instant now) const {
+  const auto found = readings_.find(term);
+  if (found == readings_.end()) return {};
+  const Reading& reading = found->second;
+  const Duration doubt = reading.source == Source::dated ? date_tolerance : Duration{0};
+  return {reading.source, time_by(reading.offset - doubt, now)};
+}
+
+std::optional<DatedTime> LogClock::replacement(const DatedTime& stored, Term term, Duration date,
+                                               Instant now) const {
+  const auto found = readings_.find(term);
+  if (found == readings_.end() || !is_date_set(date)) return std::nullopt;
+  const DatedTime present{term, time_by(found->second.offset, now), date};
+  const Duration error = present.founding_date() - stored.founding_date();
+  if (stored.term == term && std::chrono::abs(error) <= date_tolerance) return std::nullopt;
+  return present;
+}
+
+void Estimates::add(TimeEstimate estimate, Instant now) {
+  if (estimate.source == Source::none) {
+    lacks_one_ = true;
+    return;
+  }
+  std::optional<Duration>& least = estimate.source == Source::monotonic ? monotonic_ : dated_;
+  const Duration offset = offset_of(estimate.time, now);
+  least = std::min(least.value_or(offset), offset);
+}
+
+TimeEstimate Estimates::smallest(Instant now) const {
+  if (monotonic_) return {Source::monotonic, time_by(*monotonic_, now)};
+  if (dated_ && !lacks_one_) return {Source::dated, time_by(*dated_, now)};
+  return {};
+}
+
+}  // namespace raft::core

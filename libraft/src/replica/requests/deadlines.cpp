@@ -1,0 +1,61 @@
+#include "replica/requests/deadlines.hpp"
+
+#include <algorithm>
+#include <chrono>
+#include <utility>
+
+namespace raft::replica {
+namespace {
+
+constexpr Duration deadline_pause_max = std::chrono::seconds(1);
+/// The host looks at a sleeping replica once a second.
+constexpr Duration wake_before_deadline = std::chrono::seconds(2);
+
+}  // namespace
+
+void Deadlines::look(Instant now) {
+  const Duration gap = now - std::exchange(looked_at_, now);
+  const std::optional<LogTime> deadline = context_.machine.next_deadline();
+  if (!deadline || !is_due(*deadline, now) || core_.leader_state()->transfer) return;
+  // A leader that was suspended goes on without a new term. Reads must then wait for this entry, as
+  // for the first one of a term, unless a full disk may keep it from being committed.
+  const bool has_stood_still = gap > context_.options.timing.election_timeout;
+  if (!has_stood_still && !may_log(*deadline, now)) return;
+  core_.record_time(now);
+  if (has_stood_still && core_.has_space() && !context_.shortage()) core_.hold_reads();
+  logged_ = {core_.log().last(), *deadline, now, logged_.pause};
+}
+
+bool Deadlines::is_near(Instant now) const {
+  const std::optional<LogTime> deadline = context_.machine.next_deadline();
+  return deadline && is_due(*deadline, now + wake_before_deadline);
+}
+
+bool Deadlines::is_due(LogTime deadline, Instant now) const {
+  return core_.is_leader() && deadline <= core_.log_time(now);
+}
+
+/// One entry is under way at a time, and a deadline that stays where it was gets fewer and fewer.
+bool Deadlines::may_log(LogTime deadline, Instant now) {
+  if (logged_.entry.term != core_.term()) {
+    logged_ = {};
+    return context_.applied >= core_.leader_state()->term_start;
+  }
+  if (context_.applied < logged_.entry.index) return false;
+  if (deadline > logged_.deadline) {
+    logged_.pause = {};
+    return true;
+  }
+  const Duration pause =
+      std::min(std::max(2 * logged_.pause, context_.options.timing.tick), deadline_pause_max);
+  if (now - logged_.at < pause) return false;
+  logged_.pause = pause;
+  if (pause == deadline_pause_max && !std::exchange(has_warned_, true)) {
+    RAFT_LOG(context_.ports.log, warning,
+             "the state machine's deadline does not advance, so it is told the time only once a "
+             "second; on_time() must handle all that is due");
+  }
+  return true;
+}
+
+}  // namespace raft::replica
