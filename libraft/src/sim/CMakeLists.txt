@@ -10,7 +10,7 @@ raft_layer(checkers TOGETHER SOURCES
 # Simulated ports for the same replica, wire and storage schema: no Asio, RocksDB, threads, clocks.
 raft_layer(sim TOGETHER SOURCES
   sim.cpp simulate.cpp
-  checkers/conduct.cpp checkers/successors.cpp
+  checkers/conduct.cpp checkers/log_time.cpp checkers/successors.cpp
   clients/calls.cpp clients/clients.cpp clients/history.cpp clients/inquiries.cpp
   clients/linearizability_search.cpp clients/linearizability_witness.cpp clients/operator.cpp
   clients/outstanding_changes.cpp clients/register_search.cpp

@@ -8,6 +8,7 @@
 #include "sim/machine/own_command.hpp"
 #include "sim/world/digest.hpp"
 #include "storage/snapshot_format.hpp"
+#include "util/crc32c.hpp"
 
 namespace raft::sim {
 namespace {
@@ -152,7 +153,14 @@ void Inquiries::check_backup(NodeId node, SnapshotReader& backup, Index granted)
   require(found->meta.last.index >= granted && checkers_.log().has(found->meta.last), "A3", node,
           "makes a backup up to " + to_string(found->meta.last) + " for a read of " +
               to_string(granted));
-  checkers_.snapshot_file(node, *found, *bytes);
+  // But for the node's own date, it equals every snapshot of that entry.
+  storage::SnapshotHead head = *storage::read_snapshot_head(files, "backup");
+  head.meta.founding_date = {};
+  Bytes undated = storage::encode_snapshot_head(head.meta, head.records) +
+                  bytes->substr(head.machine_begin, head.machine_end - head.machine_begin);
+  undated += storage::encode_snapshot_trailer(util::crc32c(undated));
+  checkers_.snapshot_file(node, SnapshotInfo{head.meta, undated.size(), util::crc32c(undated)},
+                          undated);
   world_.effects().reach("backup verified");
 }
 

@@ -70,7 +70,9 @@ enum class ActionKind : std::uint8_t {
   fail_start,     ///< `node` restarts, and the operation of its disk after `amount` others fails.
   /// `node`, for `amount` ms. `other` is a Slowness::Kind; beyond their count, all nodes are slow.
   slow_down,
-  count_  ///< Not an action.
+  step_date,   ///< `node`, `amount` ms ahead; with an odd `other`, back.
+  unset_date,  ///< `node`, for `amount` ms.
+  count_       ///< Not an action.
 };
 
 struct Action {

@@ -19,7 +19,7 @@ constexpr std::array<const char*, fault_count> fault_names = {
     "client-retry",   "small-limits",  "over-limit",    "move",          "upgrade",
     "damage",         "priorities",    "group-stop",    "group-erase",   "machine-full",
     "machine-error",  "machine-hang",  "low-space",     "running-rot",   "no-memory",
-    "large-commands", "idle-hours",    "aimed"};
+    "large-commands", "idle-hours",    "aimed",         "dates"};
 
 }  // namespace
 

@@ -135,6 +135,11 @@ void Nemesis::perform(const Action& action, GroupId group) {
       return;
     case ActionKind::jump_clock:
       return world_.jump_clock(node, millis);
+    case ActionKind::step_date:
+      return world_.step_date(node, action.other.value % 2 == 1 ? -millis : millis);
+    case ActionKind::unset_date:
+      world_.node(node).wall.unset_until = world_.now() + millis;
+      return world_.effects().hit(Fault::dates);
     case ActionKind::fill_machine:
     case ActionKind::fail_machine:
     case ActionKind::hang_machine:

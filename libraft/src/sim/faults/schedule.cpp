@@ -213,6 +213,29 @@ void add_slowness(const Profile& profile, Schedule& schedule) {
   }
 }
 
+/// Changes dates, often just after a power cut, since only then does an election go by dates.
+void add_dates(const Profile& profile, Schedule& schedule) {
+  if (!profile.has(Fault::dates)) return;
+  core::Random random(~profile.seed * 16 + 3);
+  std::vector<Duration> moments;
+  for (const Action& action : schedule) {
+    if (action.kind == ActionKind::power_cut) moments.insert(moments.end(), 2, action.at);
+  }
+  const auto pause = [&] { return microseconds(random.between(0, 3'000'000)); };
+  for (Duration at = pause(); at < profile.length(); at += pause()) moments.push_back(at);
+  constexpr std::uint64_t month_ms = std::uint64_t{30} * 24 * 3600 * 1000;
+  for (const Duration at : moments) {
+    const NodeId node{random.between(1, profile.nodes + 1)};
+    const Action changes[] = {
+        {at, ActionKind::step_date, node, {}, random.between(1, 120'000)},
+        {at, ActionKind::step_date, node, {}, random.between(1, 5000)},
+        {at, ActionKind::step_date, node, NodeId{1}, random.between(1, 5000)},
+        {at, ActionKind::step_date, node, NodeId{1}, random.between(1, month_ms)},
+        {at, ActionKind::unset_date, node, {}, random.between(100, 5000)}};
+    schedule.push_back(changes[random.between(0, std::size(changes))]);
+  }
+}
+
 /// Schedules two restarts after the backup `action`, and then a rollback of the node's data
 /// directory to that backup. World::roll_back() requires the restarts, so that peers see the node's
 /// boot counter decrease. Example: backup at boot 5, restarts as 6 and 7, and after the rollback a
@@ -252,6 +275,7 @@ Schedule draw_schedule(const Profile& profile) {
   }
   add_aimed(profile, schedule);
   add_slowness(profile, schedule);
+  add_dates(profile, schedule);
   std::stable_sort(schedule.begin(), schedule.end(),
                    [](const Action& a, const Action& b) { return a.at < b.at; });
   return schedule;

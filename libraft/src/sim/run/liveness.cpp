@@ -654,7 +654,7 @@ void Liveness::lets_hours_pass() {
     world_.run_until([&] { return told->has_value(); }, seconds(4));
     const Result<Applied> answer = told->value_or(Errc::unknown_outcome);
     const bool has_expired = !answer && answer.code() == Errc::session_expired;
-    // A new leader continues from the time of the last entry.
+    // An election may lose time.
     if (world_.checkers().newest_term() != term || (!answer && !has_expired)) return;
     require(has_expired == (silence > hours(1)), "D13",
             std::string("a session ") + (has_expired ? "has expired" : "lives on") + " after " +

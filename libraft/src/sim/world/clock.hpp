@@ -1,6 +1,7 @@
 // The clock of one simulated node.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 
 #include <libraft/types.hpp>
@@ -23,7 +24,10 @@ class Clock {
   void set_rate(Duration truth, std::int64_t permille) {
     jump(truth, Duration{0});
     permille_ = permille;
+    fastest_ = std::max(fastest_, permille);
   }
+  /// The highest rate that it has had.
+  std::int64_t fastest() const { return fastest_; }
   std::int64_t permille() const { return permille_; }
   void jump(Duration truth, Duration by) {
     reading_ = at(truth).time_since_epoch() + by;
@@ -34,6 +38,7 @@ class Clock {
   Duration reading_;
   Duration since_{0};
   std::int64_t permille_;
+  std::int64_t fastest_ = permille_;
 };
 
 }  // namespace raft::sim

@@ -33,6 +33,7 @@ GroupLife::GroupLife(const Parts& parts, const GroupOptions& options)
       node_(parts.node),
       id_(options.group),
       checkers_(world_.checkers(id_)),
+      log_time_(world_.log_time_checks(id_)),
       worker_(parts.worker),
       observed_(node_.id, open_machine(), world_.subject(), checkers_, world_.executions(id_),
                 world_.comparison(id_), Recorder(world_, node_, id_),
@@ -225,6 +226,7 @@ void GroupLife::opened() {
   }
   view_of_disk.recovered(*recovered);
   checkers_.life_begins(view(), world_.now());
+  log_time_.life_begins(timed());
   committed_at_start_ = recovered->hard_state.commit;
   Damage& damage = node_.damage[id_];
   damage.flaw = observed_.flaw();
@@ -239,6 +241,7 @@ void GroupLife::tick() {
   if (!replica()) return;
   follow_verdict();
   follow_failure();
+  log_time_.ticked(timed(), *replica());
   if (++ticks_ % looked_at_every != 0) return;
   const Status status = replica()->status();
   checkers_.waiting(view(), status.pending_proposals,
@@ -252,6 +255,7 @@ void GroupLife::tick() {
 void GroupLife::stepped() {
   if (!replica()) return;
   checkers_.after_step(view(), world_.now());
+  log_time_.stepped(timed());
   check_removal();
   check_raise();
   check_damage();
@@ -533,11 +537,18 @@ void GroupLife::gets(const Message& message) {
   }
   if (message.term > replica()->core().term()) world_.meets_phases(node_.id, "new term");
   checkers_.before_receive(view(), message);
+  log_time_.before_receive(timed(), message);
+}
+
+void GroupLife::has_got(const Message& message) {
+  checkers_.after_receive(view(), message);
+  log_time_.after_receive(timed(), message);
 }
 
 void GroupLife::sends(const Message& message) {
   has_offered_ = has_offered_ || std::holds_alternative<SnapshotOffer>(message.body);
   checkers_.sends(view(), message);
+  log_time_.sends(timed(), message);
   if (world_.profile().has(Fault::small_limits)) count_limits(message);
 }
 

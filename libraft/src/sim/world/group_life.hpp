@@ -11,6 +11,7 @@
 #include <libraft/options.hpp>
 #include "replica/host/host.hpp"
 #include "sim/checkers/checkers.hpp"
+#include "sim/checkers/log_time.hpp"
 #include "sim/disk/simulated_storage.hpp"
 #include "sim/faults/phase.hpp"
 #include "sim/machine/faulty_machine.hpp"
@@ -86,11 +87,12 @@ class GroupLife final : private replica::Worker {
   void sends(const ServiceMessage& message);
   void gets(const Message& message);
   void gets(const ServiceMessage& message);
-  void has_got(const Message& message) { checkers_.after_receive(view(), message); }
+  void has_got(const Message& message);
 
  private:
   void run(util::UniqueFunction<void()> job, util::UniqueFunction<void()> done) override;
   Checkers::View view() const;
+  LogTimeChecks::Watched timed() const { return {world_, id_, view().core}; }
   Store* user_store();
   Result<std::unique_ptr<StateMachine>> make_machine(const std::string& folder) const;
   std::unique_ptr<StateMachine> open_machine();
@@ -113,6 +115,7 @@ class GroupLife final : private replica::Worker {
   Node& node_;
   const GroupId id_;
   Checkers& checkers_;
+  LogTimeChecks& log_time_;
   SimulatedWorker& worker_;
   std::shared_ptr<const void> life_ = std::make_shared<int>();
   Result<void> machine_opened_;

@@ -19,6 +19,7 @@
 #include "sim/machine/stored_machine.hpp"
 #include "sim/world/clock.hpp"
 #include "sim/world/events.hpp"
+#include "sim/world/wall_clock.hpp"
 
 namespace raft::sim {
 
@@ -38,6 +39,8 @@ struct Node {
   std::string address;  ///< Where the next start listens.
   std::vector<std::string> told_of;  ///< Addresses of others that its last start was given.
   Clock clock;
+  std::vector<Step> jumps;  ///< Of `clock`.
+  WallClock wall;
   std::unique_ptr<Disk> disk = std::make_unique<Disk>();
   Ledger ledger;
   std::map<GroupId, FlushPoints> points;  ///< The simulated stores of durable machines.

@@ -431,6 +431,8 @@ Result<void> Process::change_identity(const std::function<void(storage::Identity
 
 Instant Process::now() { return node_.clock.at(world_.now()); }
 
+Duration Process::date() { return node_.wall.at(now(), world_.now()); }
+
 Transport& Process::transport() { return *transport_; }
 
 void Process::failed(GroupId group, const Error& why) {

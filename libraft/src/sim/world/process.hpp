@@ -104,6 +104,7 @@ class Process final : public Loop,
 
   // --- replica::HostDriver ---
   Instant now() override;
+  Duration date() override;
   replica::Home home() const override { return {node_.address, "its disk", {}}; }
   Transport& transport() override;
   void wake() override { is_woken_ = true; }

@@ -192,6 +192,10 @@ NodeId World::add() {
       made.first->second->old_since = Duration{0};
     }
   }
+  if (profile_.has(Fault::dates)) {
+    const std::uint64_t days = core::Random(seed_for(id, 0, {})).between(0, 7300);
+    made.first->second->wall.offset = std::chrono::days(days) - std::chrono::days(3650);
+  }
   if (profile_.has(Fault::shared_disk)) made.first->second->disk_weather = shared_disk_;
   return id;
 }
@@ -372,7 +376,19 @@ void World::cut_off(NodeId id) {
 void World::jump_clock(NodeId id, Duration by) {
   Node& node = *nodes_.at(id);
   node.clock.jump(now(), by);
+  node.jumps.push_back({now(), by});
   node.ticks_after_jump = is_up(id) ? 2 : 0;
+}
+
+// If all electing voters step ahead, sessions expire early by design, and the clients' checks would
+// fail. So all steps of a run stay below a session's lifetime.
+void World::step_date(NodeId id, Duration by) {
+  if (by > date_steps_left_) return;
+  date_steps_left_ -= std::max(by, Duration{0});
+  WallClock& wall = nodes_.at(id)->wall;
+  wall.offset += by;
+  wall.steps.push_back({now(), by});
+  effects_.hit(Fault::dates);
 }
 
 void World::move(const std::vector<NodeId>& movers, bool swaps) {

@@ -14,6 +14,7 @@
 #include <libraft/sim.hpp>
 #include "core/random.hpp"
 #include "sim/checkers/checkers.hpp"
+#include "sim/checkers/log_time.hpp"
 #include "sim/machine/transcript.hpp"
 #include "sim/network/network.hpp"
 #include "sim/report/timeline.hpp"
@@ -86,6 +87,7 @@ class World {
   /// No packet passes between the node and the others, until the network heals.
   void cut_off(NodeId id);
   void jump_clock(NodeId id, Duration by);
+  void step_date(NodeId id, Duration by);
   /// Nodes that are down come back at other addresses; `swaps`: at each other's.
   void move(const std::vector<NodeId>& movers, bool swaps);
   /// Stops the node, unless it has that release already. Its next start runs the release.
@@ -168,6 +170,7 @@ class World {
   std::vector<GroupId> groups() const;
   Checkers& checkers(GroupId group = {}) { return judged_.at(group).checkers; }
   const Checkers& checkers(GroupId group = {}) const { return judged_.at(group).checkers; }
+  LogTimeChecks& log_time_checks(GroupId group) { return judged_.at(group).log_time; }
   Executions& executions(GroupId group) { return judged_.at(group).executions; }
   Transcript& transcript(GroupId group) { return judged_.at(group).transcript; }
   /// Where a command was executed, if it was.
@@ -189,6 +192,7 @@ class World {
   /// The checkers' view of a group.
   struct Judged {
     Checkers checkers;
+    LogTimeChecks log_time;
     Executions executions;
     Transcript transcript;
     bool has_had_flaw = false;
@@ -234,6 +238,7 @@ class World {
   std::uint64_t last_instance_ = 0;
   std::uint64_t last_port_ = 7000;
   std::uint64_t steps_ = 0;
+  Duration date_steps_left_ = std::chrono::minutes(30);  ///< Forward.
   bool is_ending_ = false;
   Totals totals_;  ///< Of ended processes.
 };

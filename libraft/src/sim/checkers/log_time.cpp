@@ -1,0 +1,202 @@
+#include "sim/checkers/log_time.hpp"
+
+#include <algorithm>
+#include <span>
+#include <string>
+#include <utility>
+
+#include "sim/checkers/marks.hpp"
+#include "sim/world/world.hpp"
+
+namespace raft::sim {
+namespace {
+
+constexpr Duration clock_rounding = std::chrono::milliseconds(1);
+/// A sleeping replica looks at the date once a second.
+constexpr Duration time_to_store_date = std::chrono::seconds(3);
+
+Duration forward_since(std::span<const Step> steps, Duration since) {
+  Duration sum{0};
+  for (const Step& step : steps) {
+    if (step.at >= since) sum += std::max(step.by, Duration{0});
+  }
+  return sum;
+}
+
+/// The highest rate that any node's clock has had, in permille.
+std::int64_t fastest_rate(const World& world) {
+  std::int64_t rate = 0;
+  for (const NodeId id : world.ids()) rate = std::max(rate, world.node(id).clock.fastest());
+  return rate;
+}
+
+LogTime plus(LogTime time, Duration more) { return {time.since_founding + more}; }
+
+std::string in_seconds(LogTime time) {
+  return std::to_string(std::chrono::duration<double>(time.since_founding).count()) + " s";
+}
+
+}  // namespace
+
+void LogTimeChecks::life_begins(const Watched& of) {
+  Witness& node = nodes_[of.core.id()];
+  const Term dated = of.core.hard_state().dated.term;
+  node.newest.clear();
+  node.dated_at_start = dated == of.core.log().last().term ? dated : Term{};
+  node.ticked_since_step = {};
+  node.last_time = of.core.log().last_time();
+}
+
+void LogTimeChecks::before_receive(const Watched& of, const Message& message) {
+  stepped(of);
+  const core::Candidate* const candidate = of.core.candidacy();
+  Witness& node = nodes_[of.core.id()];
+  node.term = of.core.term();
+  node.expects_vote = candidate != nullptr && message.term == of.core.term() &&
+                      !candidate->votes.contains(message.from) &&
+                      of.core.membership().membership->is_voter(message.from);
+}
+
+void LogTimeChecks::after_receive(const Watched& of, const Message& message) {
+  const core::Core& core = of.core;
+  Witness& node = nodes_[core.id()];
+  const LeaderMark* const mark = leader_mark(message.body);
+  // An erased replica may hear a leader, and leave its term at once.
+  const bool follows = core.leader() == message.from || core.term() > message.term;
+  if (mark != nullptr && mark->time && node.term <= message.term && follows &&
+      core.last_leader_contact() == core.now()) {
+    heard(of, message.term, *mark->time);
+  }
+  if (message.term != core.term()) return stepped(of);
+  const auto* const request = std::get_if<VoteRequest>(&message.body);
+  if (request != nullptr && core.hard_state().vote == message.from &&
+      std::exchange(node.voted_in, message.term) != message.term) {
+    node.vote = range_of(of, request->last.term);
+  }
+  const auto* const reply = std::get_if<VoteReply>(&message.body);
+  const core::Candidate* const candidate = core.candidacy();
+  const bool is_counted =
+      core.is_leader() || (candidate != nullptr && candidate->votes.contains(message.from));
+  if (reply != nullptr && reply->granted && node.expects_vote && is_counted) {
+    if (std::exchange(node.campaign, core.term()) != core.term()) node.votes.clear();
+    node.votes.emplace_back(reply->estimate, core.now());
+  }
+  stepped(of);
+}
+
+void LogTimeChecks::heard(const Watched& of, Term term, LogTime time) {
+  Witness& node = nodes_[of.core.id()];
+  const Reading reading{time, of.core.now(), of.world.now()};
+  Reading& newest = node.newest.try_emplace(term, reading).first->second;
+  if (time >= newest.time) newest = reading;
+  Reading& delayed = node.most_delayed.try_emplace(term, reading).first->second;
+  if (time < plus(delayed.time, reading.own - delayed.own)) delayed = reading;
+}
+
+// The estimate may be ahead of true time only by the drift and the jumps of two monotonic clocks,
+// and by steps of the date that the node could not store. It lags by no more than a message did.
+LogTimeChecks::Range LogTimeChecks::range_of(const Watched& of, Term term) const {
+  const Node& host = of.world.node(of.core.id());
+  const Witness& node = nodes_.at(host.id);
+  const auto delayed = node.most_delayed.find(term);
+  if (delayed == node.most_delayed.end()) return {};
+  const auto& [leader, start] = starts_.at(term);
+  const Duration passed = (of.world.now() - start.truth) / 1000 * fastest_rate(of.world);
+  const LogTime high =
+      plus(start.time, passed + clock_rounding + forward_since(host.jumps, start.truth) +
+                           forward_since(of.world.node(leader).jumps, start.truth));
+  if (const auto newest = node.newest.find(term); newest != node.newest.end()) {
+    return {Source::monotonic, plus(newest->second.time, of.core.now() - newest->second.own), high};
+  }
+  // A directory that was rolled back may have a date from before any step.
+  const auto steps = std::span(host.wall.steps).subspan(host.is_lost ? 0 : node.steps_stored);
+  Range range{Source::dated, {}, plus(high, forward_since(steps, start.truth))};
+  if (node.dated_at_start == term && host.wall.steps.empty() &&
+      host.wall.unset_until == Duration{0}) {
+    const Duration since = of.core.now() - delayed->second.own;
+    range.low = plus(delayed->second.time, since - core::date_tolerance - clock_rounding);
+  }
+  return range;
+}
+
+void LogTimeChecks::sends(const Watched& of, const Message& message) {
+  stepped(of);
+  const auto* const reply = std::get_if<VoteReply>(&message.body);
+  if (reply == nullptr || !reply->granted) return;
+  const Range& range = nodes_.at(of.core.id()).vote;
+  const auto& [source, time] = reply->estimate;
+  const std::string voter = node_name(of.core.id()) + " tells its candidate ";
+  if (source > range.source) {
+    of.world.violated(of.group, "L8", voter + "a time that it has not heard in the last term");
+  } else if (source != Source::none && time > range.high) {
+    of.world.violated(
+        of.group, "L8",
+        voter + in_seconds(time) + ", but at most " + in_seconds(range.high) + " can have passed");
+  } else if (range.low && (source < range.source || time < *range.low)) {
+    of.world.violated(
+        of.group, "L9",
+        voter + in_seconds(time) + ", but knows that it is at least " + in_seconds(*range.low));
+  }
+}
+
+void LogTimeChecks::stepped(const Watched& of) {
+  if (!of.core.is_leader()) {
+    nodes_[of.core.id()].last_time = of.core.log().last_time();
+    return;
+  }
+  if (starts_.contains(of.core.term())) return;
+  check_election(of);
+  const Instant own = of.world.node(of.core.id()).clock.at(of.world.now());
+  starts_[of.core.term()] = {of.core.id(), {of.core.log_time(own), own, of.world.now()}};
+  heard(of, of.core.term(), of.core.log_time(of.core.now()));
+}
+
+// The leader's own estimate is not visible, so the rule is applied to both ends of its range.
+void LogTimeChecks::check_election(const Watched& of) {
+  const core::Core& core = of.core;
+  const core::Leader& leader = *core.leader_state();
+  Witness& node = nodes_[core.id()];
+  if (node.campaign != core.term()) node.votes.clear();
+  const Range own = range_of(of, core.log().term_at(leader.term_start.prev()).value_or(Term{}));
+  const auto by_rule = [&](TimeEstimate own_estimate) {
+    std::map<Source, LogTime> least{{own_estimate.source, own_estimate.time}};
+    for (const auto& [estimate, at] : node.votes) {
+      const LogTime time = plus(estimate.time, leader.clock_at_start - at);
+      LogTime& known = least.try_emplace(estimate.source, time).first->second;
+      known = std::min(known, time);
+    }
+    const LogTime last = node.last_time;
+    if (least.contains(Source::monotonic)) return std::max(last, least[Source::monotonic]);
+    if (least.contains(Source::none)) return last;
+    return std::clamp(least[Source::dated], last, plus(last, std::chrono::days(365)));
+  };
+  const Duration since_election = core.now() - leader.clock_at_start;
+  const LogTime high = by_rule({own.source, own.high});
+  const LogTime low =
+      by_rule(own.low ? TimeEstimate{own.source, plus(*own.low, -since_election)} : TimeEstimate{});
+  if (leader.time_at_start < low || leader.time_at_start > high) {
+    of.world.violated(of.group, "L10",
+                      node_name(core.id()) + " continues the log's clock at " +
+                          in_seconds(leader.time_at_start) + ", but its voters' estimates give " +
+                          in_seconds(low) + " to " + in_seconds(high));
+  }
+  if (leader.added_by_dates > Duration{0}) of.world.effects().reach("dates advance the clock");
+}
+
+void LogTimeChecks::ticked(const Watched& of, const replica::Replica& replica) {
+  const core::Core& core = of.core;
+  const WallClock& wall = of.world.node(core.id()).wall;
+  Witness& node = nodes_[core.id()];
+  if (node.steps_stored == wall.steps.size()) return;
+  const bool has_stepped = std::exchange(node.steps_seen, wall.steps.size()) != wall.steps.size();
+  if (has_stepped || of.world.now() < wall.unset_until) node.ticked_since_step = {};
+  node.ticked_since_step += core.options().timing.tick;
+  const DatedTime& stored = core.durable_hard_state().dated;
+  if (node.ticked_since_step >= time_to_store_date && !replica.failure() &&
+      stored == core.hard_state().dated && stored.term == core.log().last().term &&
+      node.newest.contains(stored.term)) {
+    node.steps_stored = wall.steps.size();
+  }
+}
+
+}  // namespace raft::sim

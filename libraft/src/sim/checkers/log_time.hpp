@@ -1,0 +1,80 @@
+// Checks one group's clock across elections, against true time (L8 to L10).
+#pragma once
+
+#include <cstddef>
+#include <map>
+#include <optional>
+#include <utility>
+#include <vector>
+
+#include "core/core.hpp"
+
+namespace raft::replica {
+class Replica;
+}
+
+namespace raft::sim {
+
+class World;
+
+class LogTimeChecks {
+ public:
+  /// A replica of the group, on a node of the world.
+  struct Watched {
+    World& world;
+    GroupId group;
+    const core::Core& core;
+  };
+
+  void life_begins(const Watched& of);
+  void before_receive(const Watched& of, const Message& message);
+  void after_receive(const Watched& of, const Message& message);
+  void sends(const Watched& of, const Message& message);
+  void stepped(const Watched& of);
+  void ticked(const Watched& of, const replica::Replica& replica);
+
+ private:
+  using Source = TimeEstimate::Source;
+
+  /// A reading of the log's clock, and when it was taken.
+  struct Reading {
+    LogTime time{};
+    Instant own{};
+    Duration truth{0};
+  };
+  /// Between what a node's estimate must lie.
+  struct Range {
+    Source source = Source::none;  ///< The best that it may claim.
+    std::optional<LogTime> low{};  ///< Absent: it may also claim nothing.
+    LogTime high{};
+  };
+  struct Witness {
+    std::map<Term, Reading> newest;        ///< In this life.
+    std::map<Term, Reading> most_delayed;  ///< In all lives.
+    Term dated_at_start;
+    std::size_t steps_seen = 0;
+    Duration ticked_since_step{0};
+    std::size_t steps_stored = 0;  ///< Steps of its date that the node had time to store.
+    Term voted_in;
+    Range vote;
+    Term campaign;
+    LogTime last_time;  ///< Of its log, when it was last seen without leading.
+    std::vector<std::pair<TimeEstimate, Instant>> votes;  ///< Of `campaign`, and when they came.
+    // Before the message that it is receiving.
+    Term term;
+    bool expects_vote = false;
+  };
+  struct Start {
+    NodeId leader;
+    Reading reading;
+  };
+
+  void heard(const Watched& of, Term term, LogTime time);
+  Range range_of(const Watched& of, Term term) const;
+  void check_election(const Watched& of);
+
+  std::map<NodeId, Witness> nodes_;
+  std::map<Term, Start> starts_;
+};
+
+}  // namespace raft::sim
