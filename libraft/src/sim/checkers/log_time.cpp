@@ -42,6 +42,7 @@ void LogTimeChecks::life_begins(const Watched& of) {
   Witness& node = nodes_[of.core.id()];
   const Term dated = of.core.hard_state().dated.term;
   node.newest.clear();
+  node.voted_in = {};  // The vote may not have reached the disk.
   node.dated_at_start = dated == of.core.log().last().term ? dated : Term{};
   node.ticked_since_step = {};
   node.last_time = of.core.log().last_time();
