@@ -5,7 +5,10 @@ export type Bytes = typeof globalThis extends { Buffer: { alloc(size: number): i
   ? Type : Uint8Array;
 export type Value = string | number | bigint | boolean | ArrayBuffer | ArrayBufferView | Blob;
 export type Key = string | number | ArrayBuffer | ArrayBufferView;
-/** Seconds, or a duration such as "1h". */
+/**
+ * Seconds above 0, or a duration such as "1h". `Infinity` makes the key permanent. "keep" keeps the
+ * key's deadline and pin, and fails for an absent key.
+ */
 export type Ttl = number | string;
 
 /** Files are given by their paths. What is not given is read from the KV_ variables. */
@@ -24,7 +27,11 @@ export interface Settings {
 }
 
 export interface Options { signal?: AbortSignal }
-export interface WriteOptions extends Options { ttl?: Ttl }
+export interface WriteOptions extends Options {
+  ttl?: Ttl;
+  /** A pinned key expires, but is never evicted. */
+  pin?: boolean;
+}
 export interface IncrOptions extends WriteOptions { by?: number | bigint }
 
 export interface Entry<K = string | Bytes> {
@@ -33,12 +40,14 @@ export interface Entry<K = string | Bytes> {
   value: Bytes;
   /** The index of the key's last change, or 0 in a list of keys only. */
   index: number;
+  /** Present if the key is pinned. */
+  pin?: true;
 }
 
 export type Operation = { key: Key; cas?: number } & (
-  | { op: "put"; value: Value; ttl?: Ttl }
-  | { op: "incr"; by?: number | bigint; ttl?: Ttl }
-  | { op: "touch"; ttl: Ttl }
+  | { op: "put"; value: Value; ttl?: Ttl; pin?: boolean }
+  | { op: "incr"; by?: number | bigint; ttl?: Ttl; pin?: boolean }
+  | { op: "touch"; ttl: Ttl; pin?: boolean }
   | { op: "get" | "delete" });
 
 export interface Result {
@@ -73,6 +82,7 @@ export class CacheError extends Error {
   problem: Record<string, unknown>;
 }
 
+/** Writes of one key take effect in the order of the calls. Only calls of `incr` may overlap. */
 export class Cache {
   /** Each node is a URL or HOST:PORT. Without any, they are read from KV_URLS. */
   constructor(...nodes: (string | string[])[]);
@@ -98,9 +108,10 @@ export class Cache {
   /** Deletes all keys with a prefix, which must not be empty, and resolves to their number. */
   deletePrefix(prefix: Key, options?: Options): Promise<number>;
   incr(key: Key, options: IncrOptions & { bigint: true }): Promise<bigint>;
+  /** Fails with `applied: "yes"` if a number cannot hold the sum exactly. */
   incr(key: Key, options?: IncrOptions): Promise<number>;
   /** Sets a new time to live, and resolves to whether the key exists. */
-  touch(key: Key, ttl: Ttl | (Options & { ttl: Ttl })): Promise<boolean>;
+  touch(key: Key, ttl: Ttl | (WriteOptions & { ttl: Ttl })): Promise<boolean>;
   /** A watch that starts after the result's `index` misses no change. */
   list(prefix?: Key,
        options?: Options & { keysOnly?: boolean }): Promise<Entry[] & { index: number }>;
@@ -111,12 +122,72 @@ export class Cache {
         options?: Options & { start?: number; keysOnly?: boolean }): AsyncGenerator<Event, void>;
   /** Lets one client compute a missing value while the others wait. */
   fillOnce(key: Key, compute: () => Value | Promise<Value>,
-           ttl?: Ttl | WriteOptions): Promise<Bytes>;
+           ttl?: Ttl | Omit<WriteOptions, "pin">): Promise<Bytes>;
   /** The same as `fillOnce`. */
   fill_once(key: Key, compute: () => Value | Promise<Value>,
-            ttl?: Ttl | WriteOptions): Promise<Bytes>;
-  send(method: string, key: Key, parameters?: Record<string, Value | undefined>, body?: Value,
-       options?: Options): Promise<Response>;
-  /** Closes the idle connections. A later call connects again. */
+            ttl?: Ttl | Omit<WriteOptions, "pin">): Promise<Bytes>;
+  send(method: string, key: Key, parameters?: Record<string, Exclude<Value, Blob> | undefined>,
+       body?: Value, options?: Options): Promise<Response>;
+  /** Ends the watches, and closes the idle connections. A later call connects again. */
   close(): void;
+}
+
+export interface LimitOptions extends Options {
+  /** How many requests a window allows; 100 by default. */
+  limit?: number;
+  /** How long a window lasts from the user's first request; 60 by default. */
+  seconds?: number;
+  prefix?: string;
+  /** False lets a full cache evict the counter. Use that for names that strangers choose. */
+  pin?: boolean;
+}
+
+/** Counts a request in the key PREFIXrate/USER, and resolves to whether it is within the limit. */
+export function isAllowed(cache: Cache, user: string | number | bigint,
+                          options?: LimitOptions): Promise<boolean>;
+
+/** The caller does not hold the lock. A call that throws this has written no value. */
+export class LockLost extends Error {}
+
+export interface LockOptions {
+  /** For how long the lock lasts without a renewal; 30 s by default. */
+  ttl?: Ttl;
+  /** All contenders must use the same. */
+  prefix?: string;
+  /** What others read in the lock's key, such as the holder's address. */
+  value?: Value;
+  /** After this many seconds the lock is lost, in spite of renewals. */
+  maxHold?: number;
+}
+
+/** An exclusive lease. Concurrent tasks may share one object only if they all use `hold`. */
+export class Lock {
+  constructor(cache: Cache, name: string | number | bigint, options?: LockOptions);
+  /** PREFIXlock/NAME */
+  readonly key: string;
+  /** The fencing token of the last acquisition, which rises with each holder. */
+  readonly number: number | undefined;
+  /**
+   * Aborts when this acquisition is lost or released. Once a block has read it, the program keeps
+   * running until the block ends or loses the lock.
+   */
+  readonly signal: AbortSignal;
+
+  /**
+   * Waits for the lock, renews it while the block runs, and releases it. Throws `LockLost` if it
+   * was lost meanwhile. The option `signal` ends only the wait.
+   */
+  hold<T>(block: (lock: this) => T | Promise<T>, options?: Options): Promise<T>;
+  /** Takes the lock without renewing it. Resolves to false if it is taken for `timeout` seconds. */
+  acquire(options?: Options & { timeout?: number }): Promise<boolean>;
+  /** Resolves to whether the caller held the lock until now. */
+  release(): Promise<boolean>;
+  /** Lets the lock last for another `ttl`, or throws `LockLost`. */
+  renew(): Promise<void>;
+  /** Renews the lock and writes in one transaction, or throws `LockLost`. */
+  set(key: Key, value?: Value, ttl?: Ttl | Omit<WriteOptions, "signal">): Promise<void>;
+  /** Reads the clock, and sends nothing. It is false before any successor can begin. */
+  isHeld(): boolean;
+  /** Asks the cluster. */
+  isLost(): Promise<boolean>;
 }

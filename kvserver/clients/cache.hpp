@@ -767,8 +767,8 @@ class Cache {
   }
 
   // Sets the key's TTL. A `ttl` of 0 means no expiry. Returns whether the key exists.
-  bool touch(const std::string& key, Duration ttl) {
-    const Response response = send(Verb::post, key, "op=touch&ttl=" + text_of(ttl));
+  bool touch(const std::string& key, Duration ttl, const std::string& query = "") {
+    const Response response = send(Verb::post, key, "op=touch&ttl=" + text_of(ttl) + "&" + query);
     // Treat 410 as success. It means that an earlier attempt of this request was applied, but the
     // server can no longer return the key's value from that attempt. touch() needs no value.
     const unsigned status = response.result_int();
@@ -851,6 +851,9 @@ class Cache {
   // Returns the key's value. If it has none, one client computes it while the others wait.
   std::string fill_once(const std::string& key, const std::function<std::string()>& compute,
                         const std::string& query = "") {
+    if (cache_detail::parameter_in(query, "ttl") == "keep") {
+      throw std::invalid_argument("a missing key has no ttl to keep");
+    }
     std::optional<Entry> lock;
     while (!lock) {
       if (auto value = get(key)) return std::move(*value);
@@ -1493,8 +1496,11 @@ class Cache {
   static Error error_in(const Response& response, const std::string& origin) {
     const Json problem = document_in(response.body());
     const std::string code = text_in(problem, "code");
-    const std::string detail = cache_detail::bytes_in(problem, "detail")
-                                   .value_or(cache_detail::trimmed(response.body().substr(0, 500)));
+    std::string detail = cache_detail::bytes_in(problem, "detail")
+                             .value_or(cache_detail::trimmed(response.body().substr(0, 500)));
+    if (has_prefix(detail, "unknown parameter pin")) {  // A server of 0.13.0 does not know pins.
+      detail += "; a pin of more than a minute needs cluster version 5";
+    }
     const std::string status = std::to_string(response.result_int());
     Error error(origin + status + (code.empty() ? "" : " " + code) + ": " + detail);
     error.status = response.result_int();

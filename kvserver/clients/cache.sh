@@ -18,15 +18,20 @@ cache_node=
 # A leading underscore keeps a variable from clashing with a read-only one of the script.
 send() {
   local method=$1 key=$2 query=$3 IFS=$' \t\n' token scheme=http order=() tls=() _curlrc=''
-  local memory=/dev/fd/${cache_memory:-none} mark='' last='' at node idempotency_key
+  local memory=/dev/fd/${cache_memory:-none} mark='' last='' at node idempotency_key=''
   local _patience _timeout _wait=0 _short _now deadline output code exit_code outcome hopeless
-  local reported=''
+  local reported='' _pin='' _stdin=''
   shift 3
   status=000 value='' index='' applied=no
   key=${key//'#'/%23} key=${key//'?'/%3F} key=${key// /%20}
   cache_read_settings
   cache_read_durations
+  cache_move_pin
   [ -z "$value" ] || { echo "$value" >&2 && return 1; }
+  # curl would use up the standard input in its first attempt. Base64 lets a variable hold any byte.
+  if [[ -z ${cache_input+set} && " $* " =~ \ ((-d)?@-|(-T|--upload-file)\ -)\  ]]; then
+    _stdin=$(base64) || return
+  fi
 
   # The file's first word proves that the script has not reused the descriptor for another file.
   if [ -f "$memory" ] && [ -r "$memory" ]; then read -r mark last <"$memory" || true; fi
@@ -38,13 +43,12 @@ send() {
     break
   done
 
-  read -r idempotency_key </proc/sys/kernel/random/uuid
   read -r _now _ </proc/uptime
   deadline=$((10#${_now/./}0 + _patience + _wait))
   while true; do
     hopeless=0
     for node in "${order[@]}"; do
-      cache_attempt "$@"
+      if [[ $method == GET || -n $idempotency_key ]] || cache_open "$@"; then cache_attempt "$@"; fi
       _short=0
       read -r _now _ </proc/uptime
       if [[ $method != GET && $outcome != no && $applied != yes ]]; then
@@ -74,6 +78,9 @@ send() {
     ((hopeless < ${#order[@]} && 10#${_now/./}0 < deadline)) || break
     sleep 0.1
   done
+  if [[ $value == *'"unknown parameter pin'* ]]; then  # A server of 0.13.0 does not know pins.
+    echo "a pin of more than a minute needs cluster version 5" >&2
+  fi
   echo "$reported: $status ${value%$'\n'} (applied: $applied)" >&2
   return 1
 }
@@ -106,10 +113,10 @@ cache_read_settings() {
   elif [ -n "$token${KV_TOKEN_FILE:-}" ]; then
     value=${value:-a token is one word, and a token file holds only that word}
   fi
-  # The token replaces one in curl's own settings, since the server refuses two.
+  # Some headers in curl's own settings must be left out: see cache_attempt.
   for _file in "${CURL_HOME:-}/.curlrc" "${XDG_CONFIG_HOME:-}/.curlrc" "${HOME:-}/.curlrc"; do
     [ -f "$_file" ] || continue
-    if [ -n "$token" ] && grep -qsi authorization: "$_file"; then _curlrc=$_file; fi
+    if grep -qsiE 'authorization:|x-kv-ttl:' "$_file"; then _curlrc=$_file; fi
     break
   done
   cache_path KV_CA
@@ -152,13 +159,47 @@ cache_read_durations() {
   done
 }
 
+# Moves `pin` from the query to `_pin` if it declines, or lasts at most a minute. That needs no
+# cluster version 5, and a server of 0.13.0 ignores the header that carries it.
+cache_move_pin() {
+  local _brief='&ttl=(([1-5]?[0-9](\.[0-9]+)?|60)s?|[0-9]{1,4}ms|1m)&'
+  if [[ "&$query&" =~ $_brief && "&$query&" == *"&pin=true&"* ]]; then _pin=true; fi
+  if [[ "&$query&" == *"&pin=false&"* ]]; then _pin=false; fi
+  [ -n "$_pin" ] || return 0
+  query="&$query" query=${query/&pin=$_pin/} query=${query#&}
+}
+
+# cache_open [CURL OPTION...] opens a new name with a write whose condition never holds, and sets
+# `idempotency_key`. The cluster executes number 1 of a name again once it has forgotten the name,
+# so no real write may have that number.
+cache_open() {
+  local _name _next _options=()
+  read -r _name </proc/sys/kernel/random/uuid
+  while (($#)); do  # The options for the connection stay, and those for the write go.
+    _next=${2:-}
+    case "$1 ${_next,,}" in
+      '-d '* | '-T '* | '--data'* | '--upload-file '* | '--json '*) shift ;;
+      '-H if-'* | '--header if-'* | '-H x-kv-'* | '--header x-kv-'*) shift ;;
+      -[dT]*) ;;
+      *) _options+=("$1") ;;
+    esac
+    shift || break
+  done
+  method=DELETE query=cas=9007199254740991 idempotency_key=$_name:1 _pin='' _stdin='' \
+    cache_input='' cache_attempt ${_options[@]+"${_options[@]}"}
+  outcome=no
+  [[ $code == 412 || $code == 2?? ]] && idempotency_key=$_name:2
+}
+
 # cache_attempt [CURL OPTION...] asks `node` once, and sets code, exit_code, output and outcome.
 cache_attempt() {
   local url=${node%/} _target="$key?$query" _asked=$_timeout _margin _silence _connecting sent cause
-  local _body=${cache_input:-} _length
+  local _body=${cache_input:-$_stdin} _length _server
   local facts='\n%{http_code},%{size_request},%{size_download},%header{x-raft-index},'
-  facts+='%header{etag},%header{x-kv-create-index},%header{x-kv-applied},'
+  facts+='%header{etag},%header{x-raft-node},%header{x-kv-applied},'
   facts+='%header{content-length},%{errormsg}'
+  local _loopback='^(localhost|127(\.[0-9]+){3}|\[::1\])(:[0-9]+)?(/|$)'
+  if [[ $url != *://* && -n $token && ! ${url,,} =~ $_loopback ]]; then url=https://$url; fi
   [[ $url == *://* ]] || url=$scheme://$url
   _margin=$((deadline - 10#${_now/./}0))
   _margin=$((_margin < _timeout / 2 ? _timeout / 2 : _margin))
@@ -174,19 +215,23 @@ cache_attempt() {
   fi
   printf -v _connecting %d.%03d $((_connecting / 1000)) $((_connecting % 1000))
   printf -v _silence %d.%03d $(((_silence + _wait) / 1000)) $(((_silence + _wait) % 1000))
+  # The server refuses a second token, and a ttl for a deletion.
+  local _omitted="^\$${token:+|authorization:}"
+  [ "$method" != DELETE ] || _omitted+='|x-kv-ttl:'
   # The output is the body and a line of facts. The token and the value of cache_set stay out of
   # the command line, which other users can read and whose size is limited.
   exit_code=0
   output=$(
     unset http_proxy https_proxy HTTPS_PROXY all_proxy ALL_PROXY  # No other client obeys them.
     if [ -n "${cache_input+set}" ]; then exec < <(printf %s "$cache_input"); fi
-    curl ${_curlrc:+-q} -K <([ -z "$_curlrc" ] || grep -vi authorization: "$_curlrc") \
+    if [ -n "$_stdin" ]; then exec < <(base64 -d <<<"$_stdin"); fi
+    curl ${_curlrc:+-q} -K <([ -z "$_curlrc" ] || grep -viE "$_omitted" "$_curlrc") \
       -s --globoff --path-as-is --connect-timeout "$_connecting" -m "$_silence" -X "$method" \
-      -H "Idempotency-Key: $idempotency_key:1" \
+      ${idempotency_key:+-H "Idempotency-Key: $idempotency_key"} ${_pin:+-H "X-KV-Pin: $_pin"} \
       -H @<([ -z "$token" ] || echo "Authorization: Bearer $token") ${tls[@]+"${tls[@]}"} "$@" \
       -w "$facts" "$url/v1/kv/$_target"
   ) || exit_code=$?
-  IFS=, read -r code sent cache_size index cache_etag cache_created outcome _length cause \
+  IFS=, read -r code sent cache_size index cache_etag _server outcome _length cause \
     <<<"${output##*$'\n'}"
   output=${output%$'\n'*}
   # curl reports a reply that is cut within its head as an empty value without a length. A proxy
@@ -200,6 +245,11 @@ cache_attempt() {
   fi
   # There was no response, or only a part of one.
   ((exit_code == 0)) || code=000 outcome='' output=${cause:-curl exits with $exit_code}
+  # Another server, such as a proxy with a page of its own, cannot vouch for a result.
+  if [[ -z $_server && $code =~ ^(2..|404|410|412)$ ]]; then
+    output="a response with the status $code is not from a kvserver: it lacks X-Raft-Node"
+    code=000 outcome=''
+  fi
   case $code in
     2??) outcome=yes ;;
     4??) outcome=${outcome:-no} ;;
@@ -229,25 +279,25 @@ cache_output() {
   [ "${PIPESTATUS[*]}" = "0 0" ]
 }
 
-# cache_add_absent KEY VALUE TTL succeeds with the status 412 if the key is present.
+# cache_add_absent KEY VALUE TTL PIN succeeds with the status 412 if the key is present.
 cache_add_absent() {
   local cache_input=$2
-  send PUT "$1" "cas=0${3:+&ttl=$3}" --data-binary @- || return
+  send PUT "$1" "cas=0${3:+&ttl=$3}&pin=$4" --data-binary @- || return
   [[ $status == 2?? || $status == 412 ]] || cache_refused
 }
 
 # cache_release_fill_lock KEY INDEX spares a lock that has expired and is another client's.
 cache_release_fill_lock() {
-  local status value index applied _changed=$2
-  while send DELETE "$1" "cas=$_changed" && [ "$status" = 412 ]; do
-    # A waiting client of an earlier release increases the lock, which stays ours.
-    send GET "$1" "" && [ "$cache_created" = "$2" ] || return 0
-    _changed=${cache_etag//[^0-9]/}
-  done
+  local status value index applied
+  send DELETE "$1" "cas=$2" || true  # The lock expires in any case.
 }
+
+# cache_is_pin WORD succeeds for the last argument of a write, which may be empty.
+cache_is_pin() { [[ -z $1 || $1 == pin=true || $1 == pin=false ]]; }
 
 # cache_get KEY fails if the key is absent.
 cache_get() {
+  (($# == 1)) || cache_usage "cache_get KEY" || return
   send GET "$1" "" && [ "$status" = 200 ] || return
   local LC_ALL=C
   if ((${#value} < cache_size)); then
@@ -257,49 +307,53 @@ cache_get() {
   printf '%s\n' "$value"
 }
 
-# cache_set KEY VALUE [TTL]
+# cache_set KEY VALUE [TTL] [pin=true|pin=false]
 cache_set() {
-  (($# == 2 || $# == 3)) || cache_usage "cache_set KEY VALUE [TTL]" || return
+  { (($# >= 2 && $# <= 4)) && cache_is_pin "${4:-}"; } ||
+    cache_usage "cache_set KEY VALUE [TTL] [pin=true|pin=false]" || return
   local cache_input=$2
-  send PUT "$1" "${3:+ttl=$3}" --data-binary @- || return
+  send PUT "$1" "${3:+ttl=$3}${4:+${3:+&}$4}" --data-binary @- || return
   [[ $status == 2?? ]] || cache_refused
 }
 
 # cache_delete KEY
 cache_delete() {
+  (($# == 1)) || cache_usage "cache_delete KEY" || return
   send DELETE "$1" "" || return
   [[ $status == 2?? ]] || cache_refused
 }
 
-# cache_incr KEY [BY] [TTL]
+# cache_incr KEY [BY] [TTL] [pin=true|pin=false]
 cache_incr() {
-  (($# >= 1 && $# <= 3)) || cache_usage "cache_incr KEY [BY] [TTL]" || return
-  send POST "$1" "op=incr&by=${2:-1}${3:+&ttl=$3}" || return
+  { (($# >= 1 && $# <= 4)) && cache_is_pin "${4:-}"; } ||
+    cache_usage "cache_incr KEY [BY] [TTL] [pin=true|pin=false]" || return
+  send POST "$1" "op=incr&by=${2:-1}${3:+&ttl=$3}${4:+&$4}" || return
   [ "$status" = 200 ] || cache_refused || return
   printf '%s\n' "$value"
 }
 
 # cache_fill_once KEY TTL COMMAND [ARGUMENT...]
 cache_fill_once() {
-  (($# >= 3)) || cache_usage "cache_fill_once KEY TTL COMMAND [ARGUMENT...]" || return
+  [[ $# -ge 3 && $2 != keep ]] ||
+    cache_usage "cache_fill_once KEY TTL COMMAND [ARGUMENT...]" || return
   local key=$1 ttl=$2 cache_lock=fill/$1 cache_taken cache_newer result failed=0
   shift 2
   while true; do
     if cache_get "$key"; then return 0; fi
     [ "$status" = 404 ] || return 1
-    # Earlier releases take the lock by increasing it to 1, so they find it taken.
-    if ! cache_add_absent "$cache_lock" 1 30 2>/dev/null; then
+    if ! cache_add_absent "$cache_lock" 1 30 true 2>/dev/null; then
       [[ $status == 403 && $cache_lock != "$key.fill-lock" ]] || cache_refused || return
       cache_lock=$key.fill-lock  # A token that may write the key may write this one.
       continue
     fi
     [ "$status" = 412 ] || break
     # Another client computes the value, and releases the lock also if that fails.
-    send GET "$cache_lock" "index=$index&wait=2s" || return 1
+    # A node refuses the long poll if its watches are used up. Then this loop polls.
+    cache_patience=0 send GET "$cache_lock" "index=$index&wait=2s" 2>/dev/null || sleep 0.2
   done
   cache_taken=${cache_etag//[^0-9]/}
   if ! result=$(cache_get "$key"); then  # The previous holder of the lock may have just set it.
-    result=$(cache_output "$@") && cache_add_absent "$key" "$result" "$ttl" || failed=1
+    result=$(cache_output "$@") && cache_add_absent "$key" "$result" "$ttl" false || failed=1
     if [[ $failed == 0 && $status == 412 ]] && cache_newer=$(cache_get "$key"); then
       result=$cache_newer
     fi
@@ -312,8 +366,9 @@ cache_fill_once() {
 # need helpers begin by defining them.
 eval "$(
   _helpers=$(declare -f cache_read_settings cache_read_durations cache_attempt cache_usage \
-    cache_path cache_refused cache_output cache_add_absent cache_release_fill_lock)
-  for _name in send cache_set cache_delete cache_incr cache_fill_once; do
+    cache_path cache_refused cache_output cache_add_absent cache_release_fill_lock cache_open \
+    cache_move_pin cache_is_pin)
+  for _name in send cache_get cache_set cache_delete cache_incr cache_fill_once; do
     _definition=$(declare -f "$_name")
     printf '%s() {\n%s\n%s\n}\n' "$_name" "$_helpers" "${_definition#*$'\n'}"
   done

@@ -86,11 +86,17 @@ test("after a lost answer, no write is applied twice or called unapplied", async
 
 test("a proxy may refuse batches, but its own page is no result", async (context) => {
   for (const status of [403, 404, 405, 413, 200]) {
-    const front = await proxy(context, ({ method }, response) => {
+    const answer = ({ method }, response) => {
+      response.removeHeader("X-Raft-Node");
       if (method === "POST") response.writeHead(status).end("<html>");
-    }, settings);
-    assert.deepEqual(await outcomes([front.cache.set("a"), front.cache.set("b")]),
-                     times(2, () => status === 200 ? "200 unknown" : "ok"));
+    };
+    for (const refusesOpening of [false, true]) {
+      const front = await proxy(context, answer, { ...settings, patience: 0 });
+      if (refusesOpening) front.onOpening = answer;
+      const failure = refusesOpening ? "0 no" : "0 unknown";
+      assert.deepEqual(await outcomes([front.cache.set("a"), front.cache.set("b")]),
+                       times(2, () => status === 200 ? failure : "ok"));
+    }
   }
 });
 
@@ -106,11 +112,18 @@ test("an outage fails a batch once, and later writes go alone", async (context) 
 
 test("unawaited calls leave in the same order as without the option", async (context) => {
   const [{ request }, sent] = [http, []];
-  http.request = (options) => sent.push(`${options.method} ${options.path}`) && request(options);
+  http.request = (options) => {
+    const isOpening = options.headers["Idempotency-Key"]?.endsWith(":1");
+    if (!isOpening) sent.push(`${options.method} ${options.path}`);
+    return request(options);
+  };
   context.after(() => { http.request = request; });
   const calls = [["set", "1"], ["set", "2", 600], ["set", "3".repeat(5000), 700], ["delete"],
                  ["remove"], ["incr"], ["touch", 800], ["get"], ["ttl"]];
   const plain = new Cache(node, { ...settings, batchWrites: false });
+  // A write that must open a name would leave late.
+  await Promise.all([plain, batching].flatMap((own) => times(2, () => own.incr("names"))));
+  sent.length = 0;
   for (const pair of calls.flatMap((first) => calls.map((second) => [first, second]))) {
     const orders = [];
     for (const own of [plain, batching]) {
@@ -132,7 +145,7 @@ test("a write of a refused batch does not undo a later write of its key", async 
     const earlier = outcomes(["", "k", "a"].map((key) => batching.set(key, "1")));
     await new Promise(setImmediate);
     await later();
-    assert.deepEqual(await earlier, ["400 no", "400 no", "ok"]);
+    assert.deepEqual(await earlier, ["400 no", "ok", "ok"]);
     assert.equal(String(await cache.get("k")), value);
   }
 });
@@ -147,7 +160,7 @@ test("a signal and an override of send keep their effect", async (context) => {
 });
 
 test("a full cache still overwrites and deletes", async () => {
-  const set = (key, size) => batching.set(`full/${key}`, "v".repeat(size), 0);
+  const set = (key, size) => batching.set(`full/${key}`, "v".repeat(size), Infinity);
   let count = 0;
   await set("old", 1000);
   for (const size of [100_000, 10_000, 1000]) {

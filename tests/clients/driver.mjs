@@ -1,10 +1,11 @@
 // The conformance suite's driver for cache.mjs: see README.md.
 import { createInterface } from "node:readline";
-import { Cache, CacheError } from "../../kvserver/clients/cache.mjs";
+import { Cache, CacheError, isAllowed } from "../../kvserver/clients/cache.mjs";
 
 const batchWrites = process.argv[2] === "--batch-writes";
 
 function decoded(word) {
+  if (word === "forever") return Infinity;
   if (word[0] !== ":") return word === "-" ? undefined : word;
   const text = unescape(word.slice(1));
   // Only a key that is an ASCII string can join a batch.
@@ -34,6 +35,9 @@ const calls = {
   },
   get: async (key) => data(await cache.get(key)),
   set: (key, value, ttl) => cache.set(key, value, ttl),
+  pin: (key, value, ttl, pin) => cache.set(key, value, { ttl, pin: pin === "1" }),
+  allowed: async (prefix, user, limit, window, pin) => Number(await isAllowed(cache, `${user}`, {
+    prefix: `${prefix}`, limit: +limit, seconds: +window, pin: pin && pin === "1" })),
   sets: async (...keys) => void await Promise.all(keys.map((key) => cache.set(key))),
   delete: (key) => cache.delete(key),
   incr: (key, by, ttl) => cache.incr(key, { by: BigInt(by), ttl, bigint: true }),

@@ -19,13 +19,14 @@ compute() {
   printf %s "$2"
 }
 
-# answer CALL KEY ARGUMENT TTL. The client takes its keys URL-encoded, as they arrive here.
+# answer CALL KEY ARGUMENT TTL PIN. The client takes its keys URL-encoded, as they are here.
 answer() {
   local content='' ttl=${4#-} code=-
   [[ $3 != :* ]] || decode content "$3"
   if case $1 in
     get) cache_get "${2:1}" ;;
     set) cache_set "${2:1}" "$content" "$ttl" ;;
+    pin) cache_set "${2:1}" "$content" "$ttl" "pin=$([ "$5" = 1 ] && echo true || echo false)" ;;
     delete) cache_delete "${2:1}" ;;
     incr) cache_incr "${2:1}" "$3" "$ttl" ;;
     fill) cache_fill_once "${2:1}" 300 compute "$3" "$content" ;;
@@ -49,11 +50,15 @@ answer() {
   echo
 }
 
+defaults=("$nodes" "${KV_CA:-}" "${KV_CERT:-}" "${KV_KEY:-}" "${KV_TOKEN:-}")
 while read -r -a words; do
   if [ "${words[0]}" = open ]; then
     cache_patience=${words[1]#-} cache_timeout=${words[7]#-}
     at=2
-    for variable in nodes KV_CA KV_CERT KV_KEY KV_TOKEN; do decode $variable "${words[at++]}"; done
+    for variable in nodes KV_CA KV_CERT KV_KEY KV_TOKEN; do
+      printf -v $variable %s "${defaults[at - 2]}"
+      decode $variable "${words[at++]}"
+    done
     echo ok
   else
     (answer "${words[@]}" - -)

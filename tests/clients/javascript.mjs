@@ -4,11 +4,12 @@ import { getEventListeners, once } from "node:events";
 import { writeFileSync } from "node:fs";
 import { createServer } from "node:net";
 import { join } from "node:path";
+import { Readable } from "node:stream";
 import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
-import { Cache } from "../../kvserver/clients/cache.mjs";
+import { Cache, isAllowed } from "../../kvserver/clients/cache.mjs";
 import Store from "../../kvserver/clients/keyv.mjs";
-import { cache, node, proxy, times } from "./common.mjs";
+import { cache, node, proxy, times, until } from "./common.mjs";
 
 test("whatever has bytes or a text of its own is stored", async () => {
   const bytes = new Uint8Array([48, 49, 50, 51]);
@@ -62,12 +63,9 @@ test("a name is kept while it is in use", async () => {
 
 test("an aborted write says whether it may have been applied", async (context) => {
   const controller = new AbortController();
-  const silent = createServer((socket) => socket.on("data", () => controller.abort("enough")));
-  await once(silent.listen(0, "127.0.0.1"), "listening");
-  context.after(() => silent.close());
-  const waiting = new Cache(`127.0.0.1:${silent.address().port}`, { patience: 240 });
+  const front = await proxy(context, () => new Promise(() => controller.abort("enough")));
   const { signal } = controller;
-  await assert.rejects(waiting.set("js/aborted", "1", { signal }),
+  await assert.rejects(front.cache.set("js/aborted", "1", { signal }),
                        { name: "AbortError", cause: "enough", applied: "unknown" });
   await assert.rejects(cache.set("js/aborted", "1", { signal }),
                        { name: "AbortError", applied: "no" });
@@ -282,7 +280,7 @@ async function pooled(context, own) {
   });
   front.burst = () => {
     own.nodes = [...front.cache.nodes];
-    return Promise.all(times(8, () => own.send("PUT", "burst", { timeout: 240 })));
+    return Promise.all(times(8, (at) => own.send("PUT", `burst/${at}`, { timeout: 240 })));
   };
   await front.burst();
   return front;
@@ -328,7 +326,7 @@ test("an abort closes only the call's own connection", async (context) => {
 test("a blocked event loop does not make a node seem silent", async () => {
   const own = new Cache(node, { patience: 0, timeout: 2 });
   const server = createServer((socket) => socket.on("data", () => {
-    socket.end("HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nok");
+    socket.end("HTTP/1.1 200 OK\r\nX-Raft-Node: 1\r\nContent-Length: 2\r\n\r\nok");
     Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 3100);
     server.close();
   }));
@@ -351,4 +349,175 @@ test("a retry loop that the circuit breaker fails lets the probe run", async (co
       setImmediate(() => failuresInTurn = 0);
     }
   }));
+});
+
+test("surplus arguments are refused, except those of Array's map", async () => {
+  await cache.set("js/surplus", "old");
+  const key = "js/surplus";
+  for (const [name, ...given] of [
+    ["get", key, "b"], ["get", key, 5], ["delete", key, "b"], ["remove", key, "b"],
+    ["delete", key, undefined, "b"], ["set", key, "new", 60, "NX"], ["entry", key, "b"],
+    ["set", key, "new", 60, { signal: AbortSignal.abort() }], ["ttl", key, {}, "b"],
+    ["compareAndSwap", key, "new", 0, 60, "b"], ["incr", key, {}, 5], ["touch", key, 60, "GT"],
+    ["getMany", [key], {}, "b"], ["list", key, {}, "b"], ["deletePrefix", key, "b"],
+    ["batch", [{ op: "delete", key }], {}, "b"], ["fillOnce", key, () => "", 60, "b"],
+    ["send", "DELETE", key, {}, undefined, { cas: 1 }], ["send", "DELETE", key, "cas=1"],
+  ]) {
+    await assert.rejects(cache[name](...given), TypeError, name);
+  }
+  await assert.rejects(cache.watch(key, {}, "b").next(), TypeError);
+  assert.deepEqual(await Promise.all([key].map(cache.get.bind(cache))), [Buffer.from("old")]);
+  assert.deepEqual(await Promise.all([key].map(cache.remove.bind(cache))), [true]);
+});
+
+test("a ttl of zero is refused, and Infinity is permanent", async () => {
+  const key = "js/zero";
+  const calls = [(ttl) => cache.set(key, "1", ttl), (ttl) => cache.touch(key, { ttl }),
+                 (ttl) => cache.incr(key, { ttl }), (ttl) => cache.compareAndSwap(key, 1, 0, ttl),
+                 (ttl) => cache.fillOnce(key, () => 1, ttl),
+                 (ttl) => cache.batch([{ op: "put", key, value: "1", ttl }])];
+  for (const call of calls) {
+    for (const ttl of [0, -0, 0n, "0", "0s", "0.0 ms", "0h0m", -1, "-1", NaN]) {
+      await assert.rejects(call(ttl), { name: "TypeError", message: /Infinity/ });
+    }
+    assert.equal(await cache.get(key), null);
+    if (call === calls[1]) await cache.set(key, "1", 3600);
+    await call(Infinity);
+    assert.equal(await cache.ttl(key), Infinity);
+    await cache.delete(key);
+  }
+});
+
+test("incr returns no inexact number", async () => {
+  await cache.set("js/huge", Number.MAX_SAFE_INTEGER - 1);
+  assert.equal(await cache.incr("js/huge"), Number.MAX_SAFE_INTEGER);
+  await assert.rejects(cache.incr("js/huge", { by: 2 }),
+                       { applied: "yes", message: /9007199254740993.*bigint/ });
+  assert.equal(await cache.incr("js/huge", { bigint: true }), 9007199254740994n);
+});
+
+test("a pin is set, kept and shown", async () => {
+  const shown = async (key) => [(await cache.entry(key)).pin, (await cache.list(key))[0].pin];
+  const pinned = { ttl: 3600, pin: true };
+  for (const [at, write] of [
+    (key) => cache.set(key, "1", pinned), (key) => cache.incr(key, pinned),
+    (key) => cache.compareAndSwap(key, "1", 0, pinned),
+    (key) => cache.set(key, "1").then(() => cache.touch(key, pinned)),
+    (key) => cache.batch([{ op: "put", key, value: "1", ...pinned }]),
+  ].entries()) {
+    const key = `js/pin/${at}`;
+    await write(key);
+    await cache.set(key, "2", "keep");
+    assert.deepEqual([...await shown(key), await cache.ttl(key) <= 3600], [true, true, true]);
+    await cache.set(key, "3", 3600);
+    assert.deepEqual(await shown(key), [undefined, undefined]);
+  }
+  await assert.rejects(cache.set("js/pin/absent", "1", "keep"), { status: 412, applied: "no" });
+  assert.equal(await cache.touch("js/pin/absent", "keep"), false);
+  await assert.rejects(cache.fillOnce("js/pin/absent", () => "", "keep"), TypeError);
+  await assert.rejects(cache.set("js/pin/absent", "1", { pin: "false" }), TypeError);
+});
+
+test("isAllowed counts each user's requests", async () => {
+  const ask = (user) => isAllowed(cache, user, { limit: 2, seconds: 3600, prefix: "js/" });
+  assert.deepEqual([await ask(1), await ask(1), await ask(1), await ask("1b")],
+                   [true, true, false, true]);
+  assert.equal((await cache.entry("js/rate/1")).pin, true);
+  await assert.rejects(ask(undefined), TypeError);
+  await assert.rejects(isAllowed(cache, "ann", 5), TypeError);
+  await assert.rejects(isAllowed(cache, "ann", { seconds: 0 }), TypeError);
+});
+
+test("random writes that are not awaited take effect in the order of the calls", async () => {
+  let seed = 1;
+  const random = (count) => (seed = seed * 48_271 % 2_147_483_647) % count;
+  for (const own of [cache, new Cache(node, { patience: 240, batchWrites: true })]) {
+    const [model, keys] = [new Map(), times(3, (at) => `js/order/${at}`)];
+    await own.deletePrefix("js/order/");
+    for (let round = 0; round < 30; ++round) {
+      const expected = [];
+      const results = times(12, () => {
+        const [key, value] = [keys[random(3)], random(1000)];
+        const [given, isPresent] = [random(2) ? key : Buffer.from(key), model.has(key)];
+        const [result, promised, change] = [
+          () => [own.set(given, value), undefined, () => model.set(key, value)],
+          () => [own.set(given, new Blob([value])), undefined, () => model.set(key, value)],
+          () => [own.remove(given), isPresent, () => model.delete(key)],
+          () => [own.touch(given, 3600), isPresent, () => {}],
+          ...times(2, () => () => [own.incr(given).then(Boolean), true,
+                                   () => model.set(key, (model.get(key) ?? 0) + 1)]),
+          () => [own.batch(keys.map((each) => ({ op: "put", key: each, value }))).then(Boolean),
+                 true, () => keys.forEach((each) => model.set(each, value))],
+          () => [own.deletePrefix("js/order/"), model.size, () => model.clear()],
+        ][random(8)]();
+        expected.push(promised);
+        change();
+        return result;
+      });
+      assert.deepEqual(await Promise.all(results), expected);
+      assert.deepEqual((await own.getMany(keys)).map((value) => value && Number(value)),
+                       keys.map((key) => model.get(key) ?? null));
+    }
+  }
+});
+
+test("a write that is aborted while it waits lets no later one overtake", async (context) => {
+  let pass;
+  const front = await proxy(context, () => pass ? null : new Promise((resolve) => pass = resolve));
+  const [own, stop] = [front.cache, new AbortController()];
+  const calls = [own.set("js/queue", "1"), own.set("js/queue", "2", { signal: stop.signal }),
+                 own.set("js/queue", "3")];
+  await until(() => pass);
+  stop.abort();
+  await assert.rejects(calls[1], { name: "AbortError", applied: "no" });
+  await own.set("js/other");
+  assert.equal(front.requests.length, 2);
+  pass();
+  await Promise.all([calls[0], calls[2]]);
+  assert.equal(String(await cache.get("js/queue")), "3");
+});
+
+test("in an outage, the writes of one key give up together", async (context) => {
+  const refuse = (request, response) => response.writeHead(503).end();
+  const front = await proxy(context, refuse, { patience: 0 });
+  const calls = await Promise.allSettled(times(20, () => front.cache.set("js/outage")));
+  assert.deepEqual(calls.map(({ reason }) => reason.applied),
+                   ["unknown", ...times(19, () => "no")]);
+});
+
+test("a watch that waits ends with its consumer or its client", async (context) => {
+  let open = 0;
+  const front = await proxy(context, (request, response) => {
+    open += 1;
+    response.on("close", () => open -= 1);
+  });
+  const failure = new Error("enough");
+  for (const end of [(events) => events.return(), () => front.cache.close(),
+                     (events) => assert.rejects(events.throw(failure), failure),
+                     (events) => Readable.from(events).destroy()]) {
+    const events = front.cache.watch("js/quiet/");
+    const waiting = events.next();
+    await until(() => open);
+    await end(events);
+    assert.deepEqual(await waiting, { done: true, value: undefined });
+    await until(() => !open);
+  }
+  await front.cache.watch("js/quiet/").return();
+  assert.equal(front.requests.length, 4);
+});
+
+test("an abort ends the wait for a fill lock, and a late lock is released", async (context) => {
+  const stop = new AbortController();
+  let pass;
+  const front = await proxy(context, ({ method }) => method === "PUT" && new Promise((resolve) => {
+    pass = resolve;
+    stop.abort();
+  }), { patience: 0 });
+  await assert.rejects(front.cache.fillOnce("js/left", assert.fail, { signal: stop.signal }),
+                       { name: "AbortError" });
+  const events = cache.watch("fill/js/left", { start: (await cache.list("js/left")).index + 1 });
+  pass();
+  assert.deepEqual([(await events.next()).value.type, (await events.next()).value.type],
+                   ["put", "delete"]);
+  await events.return();
 });

@@ -18,6 +18,12 @@ refused cache_set sh/refused
 refused cache_set sh/refused in 5 words
 refused cache_incr sh/refused 1 60 surplus
 refused cache_fill_once sh/refused 60
+refused cache_fill_once sh/refused keep echo made
+refused cache_set sh/refused value 60 pin=true surplus
+cache_set sh/first 1
+refused cache_get sh/first sh/second
+refused cache_delete sh/first sh/second
+same "$(cache_get sh/first)" 1
 set -u
 refused cache_fill_once sh/refused 60 printf 'a\0b'
 refused cache_fill_once sh/refused 60 false
@@ -39,13 +45,26 @@ same "$(cache_get sh/large)" "$large"
 printf 'a\0b' | send PUT sh/binary "" --data-binary @-
 refused cache_get sh/binary
 
+# The opening of a name takes neither the standard input nor the headers of the write.
+send PUT sh/piped "" -T - -H 'If-None-Match: *' -H 'X-KV-TTL: 3600' < <(printf 'a\0b')
+same "$status $(curl -s --noproxy '*' "$1/v1/kv/sh/piped" | od -An -c | tr -d ' ')" '201 a\0b'
+
+# Each attempt sends the whole standard input. Here the first one loses its connection.
+curl() {
+  if [[ $* == *'-X PUT'* ]] && mkdir failed 2>/dev/null; then cat >/dev/null && return 56; fi
+  command curl "$@"
+}
+send PUT sh/piped "" --data-binary @- < <(printf whole)
+unset -f curl
+same "$(cache_get sh/piped)" whole
+
 # Exported functions work in a child shell, and the caller's IFS does not matter.
 export nodes
 export -f send cache_get
 same "$(bash -c 'IFS=:; cache_get sh/a%20b')" 'sh/a b'
 export -f cache_set cache_delete cache_incr cache_fill_once
 same "$(bash -c 'cache_fill_once sh/child 60 echo made')" made
-same "$(bash -c 'cache_set sh/child' 2>&1)" "usage: cache_set KEY VALUE [TTL]"
+same "$(bash -c 'cache_set sh/child' 2>&1)" "usage: cache_set KEY VALUE [TTL] [pin=true|pin=false]"
 # The child remembers its node without a word on its output.
 same "$(cache_memory=$cache_memory nodes=$1/ bash -c 'cache_get sh/child')" made
 

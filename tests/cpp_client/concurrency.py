@@ -26,6 +26,7 @@ def main(server: str, program: str) -> None:
         index = driver.ask("cas :watched :value 0").split()[1]
         answers(f"stop :watched {index}", "ok :value")
         answers("incr :n 1 -", "ok 405")
+        answers("pinned :batched", "ok :kept 1 1 1")
 
 
 if __name__ == "__main__":

@@ -19,6 +19,14 @@ function open(options = {}, prefix = undefined) {
   return keyv;
 }
 
+function isOpening(headers) {
+  return headers["idempotency-key"]?.endsWith(":1");
+}
+
+function answer(response, status, body = "") {
+  response.writeHead(status, { Connection: "close", "X-Raft-Node": "1" }).end(body);
+}
+
 // Starts three made-up nodes, which answer with `status`. Each request takes `step` milliseconds
 // on the client's clock, which otherwise stands still.
 async function madeUpNodes() {
@@ -26,11 +34,12 @@ async function madeUpNodes() {
   const clock = vi.spyOn(performance, "now").mockImplementation(() => nodes.now);
   onTestFinished(() => clock.mockRestore());
   for (const number of [1, 2, 3]) {
-    const server = createServer(({ url }, response) => {
+    const server = createServer(({ url, headers }, response) => {
+      if (isOpening(headers)) return answer(response, 412);
       nodes.requests.push(`${number} ${url.split("timeout=")[1]}`);
       nodes.now += nodes.step;
       nodes.onRequest?.(url);
-      response.writeHead(nodes.status, { Connection: "close" }).end(nodes.body);
+      answer(response, nodes.status, nodes.body);
     });
     await once(server.listen(0, "127.0.0.1").unref(), "listening");
     nodes.urls.push(`http://127.0.0.1:${server.address().port}`);
@@ -116,10 +125,11 @@ async function clearing() {
   const proxy = createServer(async (request, response) => {
     const { method, url, headers } = request;
     if (url.includes("refused")) return response.writeHead(403).end();
-    if (method === "POST" && proxy.emit("batch")) await once(proxy, "go on");
+    const isBatch = method === "POST" && !isOpening(headers);
+    if (isBatch && proxy.emit("batch")) await once(proxy, "go on");
     const options = { method, headers, ca: readFileSync(ca) };
-    request.pipe(https.request(`https://${urls.split(",")[0]}${url}`, options, (answer) => {
-      answer.pipe(response.writeHead(answer.statusCode, answer.headers));
+    request.pipe(https.request(`https://${urls.split(",")[0]}${url}`, options, (reply) => {
+      reply.pipe(response.writeHead(reply.statusCode, reply.headers));
     }));
   });
   await once(proxy.listen(0, "127.0.0.1").unref(), "listening");
@@ -276,6 +286,9 @@ test("an aborted probe ends", async () => {
 test("a write that the breaker ends may have been applied", async () => {
   const nodes = await madeUpNodes();
   const store = new Store(nodes.urls);
+  nodes.status = 200;  // Three names are open before the outage.
+  await Promise.all([..."abc"].map((key) => store.set(key, "1")));
+  nodes.status = 503;
   const calls = [];
   for (const [now, key] of [[0, "a"], [9000, "b"], [9000, "c"]]) {
     nodes.now = now;
@@ -337,9 +350,10 @@ test("a value that is too large takes the old one with it", async () => {
 
 test("a full cache takes the old value too", async () => {
   const methods = [];
-  const full = createServer(({ method }, response) => {
+  const full = createServer(({ method, headers }, response) => {
+    if (isOpening(headers)) return answer(response, 412);
     methods.push(method);
-    response.writeHead(method === "PUT" ? 507 : 204, { Connection: "close" }).end();
+    answer(response, method === "PUT" ? 507 : 204);
   });
   await once(full.listen(0, "127.0.0.1").unref(), "listening");
   const store = new Store(`http://127.0.0.1:${full.address().port}`, { timeout: 240 });

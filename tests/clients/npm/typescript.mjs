@@ -6,7 +6,7 @@ import ts from "typescript";
 
 const PROGRAM = `
 import { Keyv } from "keyv";
-import { Cache, CacheError, type Settings } from "kvserver-client";
+import { Cache, CacheError, Lock, LockLost, isAllowed, type Settings } from "kvserver-client";
 IMPORT_STORE;
 
 const settings: Settings = { patience: 240, timeout: 5, batchWrites: true };
@@ -17,6 +17,10 @@ async function main() {
   const values: (Uint8Array | null)[] = await cache.getMany(["keyv/typed/keyv:key"]);
   const error = await cache.get("other").catch((error: unknown) => error);
   console.log(cache instanceof Cache, error instanceof CacheError, String(values[0]));
+  const lock = new Lock(cache, "job", { prefix: "keyv/typed/", ttl: 60, value: "here" });
+  const isHeld: boolean = await lock.hold(async (held) => held.isHeld() && !held.signal.aborted);
+  const isLost = await lock.renew().catch((error: unknown) => error instanceof LockLost);
+  console.log(isHeld, isLost, await isAllowed(cache, "ann", { prefix: "keyv/typed/" }));
   // @ts-expect-error
   if (!values) await cache.set("key", { a: 1 });
   // @ts-expect-error
@@ -53,5 +57,5 @@ for (const [at, [module, moduleResolution, suffix, importing, more]] of MODES.en
   assert.ok(!complaints, `${mode}: ${complaints}`);
   program.emit();
   const output = execFileSync(process.execPath, [file.replace(/ts$/, "js")], { encoding: "utf8" });
-  assert.equal(output, 'true true {"value":1}\n', mode);
+  assert.equal(output, 'true true {"value":1}\ntrue true true\n', mode);
 }
