@@ -43,11 +43,30 @@ std::optional<BytesView> bytes_of(const json::object& object, std::string_view e
   return texts.emplace_back(*std::move(decoded));
 }
 
+// `pin` is what the request's header says for all operations.
+Lifetime lifetime_of(const json::object& object, Kind kind, std::optional<bool> pin) {
+  const json::value* const ttl = member_of(object, "ttl");
+  Lifetime asked = ttl != nullptr ? parse_lifetime(scalar_text(*ttl)) : Lifetime();
+  if (const json::value* const field = member_of(object, "pin")) {
+    if (!field->is_bool()) throw bad_request("pin is true or false");
+    asked.pin = field->get_bool();
+  }
+  if (kind == Kind::erase || kind == Kind::get) {
+    if (asked.keeps_ttl || asked.ttl > raft::Duration{0})
+      throw bad_request("ttl is for put, incr and touch");
+    if (asked.pin) throw bad_request("pin is for put, incr and touch");
+    return {raft::Duration{0}};
+  }
+  if (kind == Kind::touch && !asked.ttl) throw bad_request("touch needs the new ttl; 0: for ever");
+  if (!asked.pin) asked.pin = pin;
+  return asked;
+}
+
 // The operation is a view of `value`, and of strings that are added to `texts`.
 Operation parse_operation(const Cache& cache, const Call& call, const json::value& value,
-                          std::list<Bytes>& texts) {
-  const json::object& object =
-      object_with(value, {"op", "key", "key_base64", "value", "value_base64", "ttl", "cas", "by"});
+                          std::optional<bool> pin, std::list<Bytes>& texts) {
+  const json::object& object = object_with(
+      value, {"op", "key", "key_base64", "value", "value_base64", "ttl", "pin", "cas", "by"});
   const json::value* const op = member_of(object, "op");
   const std::string name = op != nullptr ? input::word(scalar_text(*op)) : "";
   const auto* const named = std::find_if(std::begin(kinds), std::end(kinds),
@@ -74,19 +93,7 @@ Operation parse_operation(const Cache& cache, const Call& call, const json::valu
   if (content) operation.value = *content;
   call.check_value(operation.value);
 
-  if (const json::value* const ttl = member_of(object, "ttl")) {
-    const auto parsed = parse_ttl(scalar_text(*ttl));
-    if (!parsed) throw bad_request(std::string("ttl is ") + ttl_forms);
-    if (parsed->count() != 0 && !content && operation.kind != Kind::touch) {
-      throw bad_request("ttl is for put, incr and touch");
-    }
-    operation.ttl = *parsed;
-  } else if (operation.kind == Kind::touch) {
-    throw bad_request("touch needs the new ttl; 0: for ever");
-  } else if (content) {
-    operation.ttl = cache.ttl_of(std::nullopt);
-    operation.has_default_ttl = true;
-  }
+  cache.set_lifetime(operation, lifetime_of(object, operation.kind, pin));
   if (object.contains("cas")) {
     const auto cas = whole_number(object, "cas");
     if (!cas) throw bad_request("cas is the index of the last change; 0: absent");
@@ -115,6 +122,7 @@ Answer results_of(Job& job, const Replies& replies) {
       append_number(text, "change_index", reply.change_index.value);
     if (reply.outcome == Outcome::found) append_bytes(text.append(","), "value", reply.value);
     if (reply.ttl.count() != 0) append_number(text, "ttl", seconds_of(reply.ttl));
+    if (reply.is_pinned) text.append(",\"pin\":true");
     text.append("},");
   }
   text.back() = ']';
@@ -138,13 +146,14 @@ Answer batch(Service& service, Call& call, Job job) {
     throw bad_request("a batch is an array of 1 to " + std::to_string(operations_max) +
                       R"( operations, for example [{"op":"put","key":"a","value":"1"}])");
   }
+  const std::optional<bool> pin = call.lifetime().pin;
   std::list<Bytes> texts;
   Command command;
   command.reserve(size);
   if (job.spend(call.request.body.size())) co_await job.turn();
   for (const json::value& value : body.get_array()) {
     try {
-      command.push_back(parse_operation(service.cache(), call, value, texts));
+      command.push_back(parse_operation(service.cache(), call, value, pin, texts));
     } catch (Problem& problem) {
       problem.detail.insert(0, "operation " + std::to_string(command.size()) + ": ");
       throw;

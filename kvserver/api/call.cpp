@@ -123,6 +123,12 @@ std::optional<raft::Duration> parse_ttl(std::string_view text) {
   return ttl;
 }
 
+Lifetime parse_lifetime(std::string_view ttl) {
+  if (input::word(ttl) == "keep") return {raft::Duration{0}, true};
+  if (const auto parsed = parse_ttl(ttl)) return {parsed};
+  throw bad_request(std::string("ttl is ") + ttl_forms + "; or keep");
+}
+
 std::string etag(Index change_index) { return '"' + std::to_string(change_index.value) + '"'; }
 
 std::uint64_t seconds_of(raft::Duration ttl) {
@@ -228,14 +234,22 @@ std::optional<Index> Call::index(std::string_view name) const {
   return parse_index(name, *value);
 }
 
-std::optional<raft::Duration> Call::ttl() const {
-  const std::string* parameter = text("ttl");
-  const auto& header = request.headers.ttl;
-  if (parameter == nullptr && !header) return std::nullopt;
-  const auto ttl = parse_ttl(parameter != nullptr ? *parameter : *header);
-  if (!ttl) throw bad_request(std::string("ttl is ") + ttl_forms);
-  if (header && parse_ttl(*header) != ttl) throw bad_request("ttl and X-KV-TTL differ; give one");
-  return ttl;
+Lifetime Call::lifetime() const {
+  Lifetime asked;
+  if (const std::string* parameter = text("ttl")) asked = parse_lifetime(*parameter);
+  if (const auto& header = request.headers.ttl) {
+    const Lifetime other = parse_lifetime(*header);
+    if (asked.ttl && asked != other) throw bad_request("ttl and X-KV-TTL differ; give one");
+    asked = other;
+  }
+  if (text("pin") != nullptr) asked.pin = flag("pin");
+  if (const auto& header = request.headers.pin) {
+    const std::optional<bool> other = input::boolean(*header);
+    if (!other) throw bad_request("X-KV-Pin is true or false");
+    if (asked.pin && asked.pin != other) throw bad_request("pin and X-KV-Pin differ; give one");
+    asked.pin = other;
+  }
+  return asked;
 }
 
 raft::ReadLevel Call::level() const {

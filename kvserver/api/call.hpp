@@ -36,6 +36,8 @@ inline constexpr char ttl_forms[] =
     "a time to live of up to 100 years, in seconds or with units, for example 60, 500ms or 1h30m";
 /// 0: for ever. Absent: none of `ttl_forms`.
 std::optional<raft::Duration> parse_ttl(std::string_view text);
+/// The `ttl` of a write, which may also be `keep`. Throws a Problem.
+Lifetime parse_lifetime(std::string_view ttl);
 /// What is left of a time to live, as replies have it: in seconds, a begun one counted. 0: none.
 std::uint64_t seconds_of(raft::Duration ttl);
 raft::Duration left_until(LogTime expires, LogTime now);
@@ -74,8 +76,8 @@ class Call {
                           raft::Duration least = raft::Duration(1)) const;
   /// Absent if the parameter is.
   std::optional<Index> index(std::string_view name) const;
-  /// From `?ttl=` or X-KV-TTL.
-  std::optional<raft::Duration> ttl() const;
+  /// From `?ttl=` or X-KV-TTL, and from `?pin=` or X-KV-Pin.
+  Lifetime lifetime() const;
   /// Whether the client asks the leader itself: `?forward=false` or `Prefer: redirect`.
   bool redirects(const Route& route) const;
   raft::ReadLevel level() const;

@@ -280,6 +280,9 @@ Response status_document(const Facts& facts, const HttpCounters& http) {
   body["max_data"] = facts.data_bytes_max;
   body["full"] = facts.is_full();
   body["keys_with_ttl"] = facts.state.expiring;
+  body["pinned_keys"] = facts.state.pins.keys;
+  body["pinned_bytes"] = facts.state.pins.bytes;
+  if (const auto bytes = facts.state.unevictable_bytes()) body["unevictable_bytes"] = *bytes;
   json::array peers;
   for (const auto& peer : status.peers) peers.push_back(peer_object(peer, status.last_index));
   body["peers"] = std::move(peers);

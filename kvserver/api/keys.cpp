@@ -14,13 +14,15 @@ void add_ttl(Response& response, raft::Duration ttl) {
 }
 
 // The value itself; for people on a line of its own, behind which the next prompt belongs.
-Response value_response(Style style, Bytes value, Index change_index, raft::Duration ttl) {
+Response value_response(Style style, Bytes value, Index change_index, raft::Duration ttl,
+                        bool is_pinned) {
   Response response;
   response.content_type = style == Style::text ? text_plain : octet_stream;
   response.body = std::move(value);
   if (style == Style::text) response.body.push_back('\n');
   response.add("ETag", etag(change_index));
   add_ttl(response, ttl);
+  if (is_pinned) response.add("X-KV-Pin", "true");
   return response;
 }
 
@@ -36,7 +38,7 @@ const Response& absent_response(Style style) {
 Response found_response(Service& service, Style style, const std::vector<Index>& known, Item item) {
   const Index change = item.change_index;
   const raft::Duration ttl = left_until(item.expires, service.cache().now());
-  Response response = value_response(style, std::move(item.value), change, ttl);
+  Response response = value_response(style, std::move(item.value), change, ttl, item.is_pinned);
   const bool is_known = std::any_of(known.begin(), known.end(), [&](Index index) {
     return index == Index{0} || index == change;
   });
@@ -65,9 +67,8 @@ Answer put(Service& service, Call& call, BytesView value) {
   const Bytes key = call.key();
   const Condition condition = call.condition();
   call.check_value(value);
-  const std::optional<raft::Duration> asked = call.ttl();
-  const raft::Duration ttl = service.cache().ttl_of(asked);
-  const Operation operation{Kind::put, key, value, condition, ttl, !asked};
+  Operation operation{Kind::put, key, value, condition};
+  service.cache().set_lifetime(operation, call.lifetime());
   const Replies replies = co_await service.write(call, operation);
   Response response;
   if (call.style == Style::text) {
@@ -76,7 +77,7 @@ Answer put(Service& service, Call& call, BytesView value) {
     response.status = replies.front().outcome == Outcome::created ? 201 : 200;
   }
   response.add("ETag", etag(replies.front().change_index));
-  add_ttl(response, ttl);
+  add_ttl(response, operation.ttl);
   co_return response;
 }
 
@@ -141,17 +142,18 @@ Answer update_value(Service& service, Call& call, Job job) {
   }
   call.check_no_body();
   if (!parse_integer(amount)) throw bad_request("by is a whole number, for example by=-1");
-  if (!counts && !call.ttl()) {
+  const Lifetime lifetime = call.lifetime();
+  if (!counts && !lifetime.ttl) {
     throw bad_request("touch needs the new ttl, for example op=touch&ttl=60; 0: for ever");
   }
-  const Command command{{counts ? Kind::increment : Kind::touch, key,
-                         counts ? BytesView(amount) : BytesView(), call.condition(),
-                         service.cache().ttl_of(call.ttl()), !call.ttl()}};
+  Command command{{counts ? Kind::increment : Kind::touch, key,
+                   counts ? BytesView(amount) : BytesView(), call.condition()}};
+  service.cache().set_lifetime(command.front(), lifetime);
   Replies replies = co_await service.write(call, job, command);
   Reply& reply = replies.front();
   if (reply.outcome == Outcome::not_found) throw no_such_key();
-  Response response =
-      value_response(call.style, std::move(reply.value), reply.change_index, reply.ttl);
+  Response response = value_response(call.style, std::move(reply.value), reply.change_index,
+                                     reply.ttl, reply.is_pinned);
   if (counts) response.content_type = text_plain;
   response.charge = job.count_reply();
   co_return response;

@@ -15,8 +15,9 @@ using Shown = Listing::Shown;
 // Others do not have to wait for long while so many keys are counted.
 constexpr std::size_t counted_max = 50'000;
 
-void append_ttl(std::string& text, LogTime expires, LogTime now) {
+void append_lifetime(std::string& text, LogTime expires, bool is_pinned, LogTime now) {
   if (expires != LogTime{}) append_number(text, "ttl", seconds_of(left_until(expires, now)));
+  if (is_pinned) text.append(",\"pin\":true");
 }
 
 void append_item(std::string& text, const Listing& listing, std::size_t at, LogTime now,
@@ -32,10 +33,10 @@ void append_item(std::string& text, const Listing& listing, std::size_t at, LogT
     append_number(text, "create_index", item.create_index.value);
     append_number(text, "change_index", item.change_index.value);
     append_number(text, "version", item.version);
-    append_ttl(text, item.expires, now);
+    append_lifetime(text, item.expires, item.is_pinned, now);
   } else if (with_sizes) {
     append_number(text, "size", listing.sizes[at].bytes);
-    append_ttl(text, listing.sizes[at].expires, now);
+    append_lifetime(text, listing.sizes[at].expires, listing.sizes[at].is_pinned, now);
   }
   text.push_back('}');
 }

@@ -104,12 +104,20 @@ std::string metrics_text(const Facts& facts, const HttpCounters& http) {
               "The free space on the fuller disk of the log and the store.");
   if (facts.free_bytes) page.sample(*facts.free_bytes);
   page.gauge("kv_keys_with_ttl", "Keys that have a time to live.", facts.state.expiring);
+  page.gauge("kv_pinned_keys", "Pinned keys that have a time to live.", facts.state.pins.keys);
+  page.gauge("kv_pinned_bytes", "The data size of those keys.", facts.state.pins.bytes);
+  page.family("kv_unevictable_bytes", "gauge",
+              "The data size of pinned keys and of keys without a time to live.");
+  if (const auto bytes = facts.state.unevictable_bytes()) page.sample(*bytes);
   // Prometheus would take a fall for a reset, and count all since the founding again.
   page.family("kv_expired_total", "counter", "Keys that have expired, in the whole cluster.");
   if (!facts.is_replaying) page.sample(facts.state.expired);
   page.family("kv_evicted_total", "counter",
               "Keys evicted for want of room, in the whole cluster.");
   if (!facts.is_replaying) page.sample(facts.state.evicted);
+  page.family("kv_writes_total", "counter",
+              "Clients' writes in the whole cluster that this node has applied since it started.");
+  if (!facts.is_replaying) page.sample(facts.writes);
   page.counter("kv_hits_total", "Single-key reads on this node that found their key.", facts.hits);
   page.counter("kv_misses_total", "Single-key reads on this node that did not find their key.",
                facts.misses);

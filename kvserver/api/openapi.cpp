@@ -23,7 +23,8 @@ constexpr char components[] = R"json({
     "key": {"type": "string"}, "key_base64": {"type": "string"},
     "value": {"type": "string"}, "value_base64": {"type": "string"},
     "create_index": {"type": "integer"}, "change_index": {"type": "integer"},
-    "version": {"type": "integer"}, "size": {"type": "integer"}, "ttl": {"type": "integer"}}},
+    "version": {"type": "integer"}, "size": {"type": "integer"}, "ttl": {"type": "integer"},
+    "pin": {"type": "boolean"}}},
   "List": {"type": "object", "required": ["index", "count"], "properties": {
     "index": {"type": "integer"}, "count": {"type": "integer"}, "next": {"type": "string"},
     "bytes": {"type": "integer"}, "keys_with_ttl": {"type": "integer"},
@@ -37,14 +38,15 @@ constexpr char components[] = R"json({
       "op": {"type": "string", "enum": ["put", "delete", "incr", "touch", "get"]},
       "key": {"type": "string"}, "key_base64": {"type": "string"},
       "value": {"type": "string"}, "value_base64": {"type": "string"},
-      "ttl": {"$ref": "#/components/schemas/Duration"},
+      "ttl": {"$ref": "#/components/schemas/Duration"}, "pin": {"type": "boolean"},
       "cas": {"type": "integer"}, "by": {"type": "integer"}}}},
   "Results": {"type": "object", "required": ["results"], "properties": {
     "results": {"type": "array", "items": {"type": "object", "required": ["outcome"], "properties": {
       "outcome": {"type": "string",
                   "enum": ["created", "replaced", "deleted", "found", "not_found"]},
       "value": {"type": "string"}, "value_base64": {"type": "string"},
-      "change_index": {"type": "integer"}, "ttl": {"type": "integer"}}}}}},
+      "change_index": {"type": "integer"}, "ttl": {"type": "integer"},
+      "pin": {"type": "boolean"}}}}}},
   "Member": {"type": "object", "required": ["id", "raft", "http"], "properties": {
     "id": {"type": "integer"}, "raft": {"type": "string"}, "http": {"type": "string"},
     "role": {"type": "string"},
@@ -68,6 +70,8 @@ constexpr char components[] = R"json({
     "id": {"type": "integer"}, "role": {"type": "string"}, "term": {"type": "integer"},
     "leader": {"type": "integer"}, "commit": {"type": "integer"}, "applied": {"type": "integer"},
     "keys": {"type": "integer"}, "bytes": {"type": "integer"}, "bytes_max": {"type": "integer"},
+    "pinned_keys": {"type": "integer"}, "pinned_bytes": {"type": "integer"},
+    "unevictable_bytes": {"type": "integer"},
     "full": {"type": "boolean"}, "cluster_version": {"type": "integer"},
     "max_version": {"type": "integer"}, "storage": {"type": "string"},
     "healing": {"type": "string"}, "files_unusable": {"type": "boolean"},
@@ -168,6 +172,7 @@ json::object responses_of(const Route& route, bool is_head) {
   if (route.path.ends_with("{key}")) {
     headers["ETag"] = object_with_one("schema", schema_of("string"));
     headers["X-KV-TTL"] = object_with_one("schema", schema_of("integer"));
+    headers["X-KV-Pin"] = object_with_one("schema", schema_of("boolean"));
   }
   if (route.path == "/v1/cluster") headers["ETag"] = object_with_one("schema", schema_of("string"));
   json::object responses;

@@ -82,6 +82,10 @@ constexpr Parameter all_parameters[] = {
     {"keys", "`true`: without values", "boolean"},
     {"limit", "how many keys a page has at most: 1000, up to 10000", "integer"},
     {"op", "`incr` or `touch`"},
+    {"pin",
+     "`true`: the key expires, but is never evicted; `false`: a short lock or counter is not "
+     "pinned by default",
+     "boolean"},
     {"prefix", "only keys that begin with it"},
     {"reverse", "`true`: downwards", "boolean"},
     {"sizes", "`true`: with `keys` the size and `ttl` of each key, with `count` their totals",
@@ -90,7 +94,8 @@ constexpr Parameter all_parameters[] = {
     {"timeout", "how long to wait, as `500ms`, `5s`, `1m`; 5 s if absent, 30 s for the cluster",
      "duration"},
     {"ttl",
-     "how long the key lives: seconds, or as `500ms`, `5m`; 0: for ever; absent: `--default-ttl`",
+     "how long the key lives: seconds, or as `500ms`, `5m`; 0: for ever; `keep`: as before; "
+     "absent: `--default-ttl`",
      "duration"},
     {"value", "the value, percent-encoded"},
     {"wait", "how long to wait for a change, as `30s`", "duration"},
@@ -106,10 +111,10 @@ std::span<const Route> routes() {
       {"GET, HEAD", "/v1/kv/{key}", kv, read, "consistency timeout forward index wait ",
        "the exact bytes; `304` with `If-None-Match`; with `index=N` once the key changes after N",
        Unbounded{get_value}, "bytes", "200 304"},
-      {"PUT", "/v1/kv/{key}", kv, write, "ttl cas timeout forward ",
+      {"PUT", "/v1/kv/{key}", kv, write, "ttl pin cas timeout forward ",
        "the body becomes the value: `201` created, `200` replaced", Bounded{put_value}, "",
        "200 201", "bytes"},
-      {"POST", "/v1/kv/{key}", kv, write, "op by ttl cas timeout forward ",
+      {"POST", "/v1/kv/{key}", kv, write, "op by ttl pin cas timeout forward ",
        "as PUT; `op=incr` adds `by` and answers the sum; `op=touch` sets a new `ttl` and answers "
        "the "
        "value",
@@ -119,7 +124,7 @@ std::span<const Route> routes() {
        "204"},
       {"GET, HEAD", "/get", plain, read, "key consistency timeout forward ",
        "the value and a newline, or `404` with a line of text", Unbounded{get_value}},
-      {"GET, POST, PUT", "/set", plain, write, "key value ttl timeout forward ",
+      {"GET, POST, PUT", "/set", plain, write, "key value ttl pin timeout forward ",
        "writes a short value; `ok`. Key and value come from the query only", Bounded{plain_set}},
       {"GET, POST", "/del", plain, write, "key timeout forward ",
        "deletes a key; `ok`, also when there was none", Bounded{delete_value}},

@@ -92,9 +92,10 @@ Answer Service::serve(Call& call) {
   const Route& route = call.find_route();
   call.matched = &route;
   // A late write must not take effect. A late read is harmless, so it does not pay for a client
-  // that reads slowly.
+  // that reads slowly, or for a stall of the process. A backup is a read too.
   call.access.begun = call.request.arrived;
-  if (route.right == Right::read)
+  const bool is_get = call.request.method == Method::get || call.request.method == Method::head;
+  if (route.right == Right::read || (is_get && route.right != Right::write))
     call.access.begun = std::max(call.access.begun, call.client.resumed_at());
   check_page(call.request, route.right, host_names_);
   call.permit = authorize(route.right, call.request.headers.authorization.value_or(""));

@@ -10,6 +10,14 @@
 
 namespace kv {
 
+/// What a client asks for the key that it writes. Each part may be absent.
+struct Lifetime {
+  std::optional<raft::Duration> ttl{};  ///< 0: for ever.
+  bool keeps_ttl = false;               ///< `ttl=keep`; `ttl` is then 0.
+  std::optional<bool> pin{};
+  bool operator==(const Lifetime&) const = default;
+};
+
 /// The options and result metadata of one cache operation. The caller owns this object and must
 /// keep it alive until the operation ends.
 class Access {

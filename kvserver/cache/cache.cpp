@@ -59,6 +59,7 @@ Facts Cache::facts() const {
   facts.data_bytes_max = own_limit();
   facts.hits = hits_;
   facts.misses = misses_;
+  facts.writes = store_.writes();
   facts.watchers = watchers_.size();
   facts.watch_overflows = watchers_.overflows();
   facts.free_bytes = backend_.free_bytes();

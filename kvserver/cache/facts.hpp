@@ -19,6 +19,7 @@ struct Facts {
   std::uint64_t data_bytes_max = 0;  ///< The data limit that this node sets when it leads.
   std::uint64_t hits = 0;            ///< Reads on this node that found their key.
   std::uint64_t misses = 0;          ///< Reads on this node that did not find their key.
+  std::uint64_t writes = 0;          ///< See Machine::writes().
   std::uint64_t watchers = 0;
   std::uint64_t watch_overflows = 0;
   /// The free space on the log's disk or the store's disk, whichever has less.

@@ -195,9 +195,8 @@ asio::awaitable<void> Housekeeper::tick() {
     if (is_new_leader) awaited = backend_.status().last_index;
     if (awaited && backend_.status().applied >= *awaited) awaited.reset();
     const State state = store.state();
-    const std::uint32_t version = state.version >= writable_version
-                                      ? state.version
-                                      : backend_.status().membership.membership->version.machine;
+    const std::uint32_t version =
+        state.version == machine_version ? state.version : backend_.status().version.machine;
     // The default size limit depends on how much data is stored: an upgraded cluster keeps its old,
     // higher default until the data fits the new one. A new leader knows the data size only after
     // applying the log up to `awaited`, so it leaves the limit unchanged until then. A limit set by
@@ -215,6 +214,8 @@ asio::awaitable<void> Housekeeper::tick() {
     // A new leader proposes one empty command, whose timestamp updates the clock by which the store
     // expires keys. That clock may be behind, because it stands still while the node is down.
     if (!command && is_new_leader && state.expiring != 0) command = encode(Command{});
+    // The store adopts a version with its next command, and only then counts its keys.
+    if (!command && state.version < version && state.keys != 0) command = encode(Command{});
     if (!command) continue;
     const auto begun = std::chrono::steady_clock::now();
     const auto applied = co_await backend_.propose(*std::move(command), options);

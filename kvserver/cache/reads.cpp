@@ -144,7 +144,7 @@ raft::Result<PageCost> fill(const Store& store, const Range& range, std::size_t 
     }
     if (listing.shown == Listing::Shown::count) return !cost.exceeds(allowed);
     listing.keys.emplace_back(key);
-    listing.sizes.push_back({size, item.expires});
+    listing.sizes.push_back({size, item.expires, item.is_pinned});
     if (listing.shown == Listing::Shown::keys) return add(key.size());
     if (!add(key.size() + item.value.size())) return false;
     listing.items.emplace_back(copy(item));
@@ -370,7 +370,7 @@ void Cache::refuse_if_overdue(LogTime expires) const {
 void Cache::count_lookup(const Bytes& key, const std::optional<Item>& item) {
   if (item) refuse_if_overdue(item->expires);
   ++(item ? hits_ : misses_);
-  if (item && item->expires != LogTime{}) read_marks_.add(key, item->expires);
+  if (item && item->is_evictable()) read_marks_.add(key, item->expires);
 }
 
 // Tells the eviction policy which keys with a TTL a command has read through get or touch. This is
@@ -378,7 +378,8 @@ void Cache::count_lookup(const Bytes& key, const std::optional<Item>& item) {
 // limit.
 void Cache::count_reads(const Shape& shape, const Replies& replies, Index entry) {
   for (const auto& [at, key] : shape.reads) {
-    if (replies[at].ttl.count() == 0 || unmarked_.size() >= unmarked_max) continue;
+    if (replies[at].ttl.count() == 0 || replies[at].is_pinned || unmarked_.size() >= unmarked_max)
+      continue;
     unmarked_.push_back(key);
     last_reader_ = std::max(last_reader_, entry);
   }
@@ -406,7 +407,7 @@ Cache::Awaitable<> Cache::mark_read_keys() {
         const Look look = [&](const Store& store) { return look_up(store, lookup, glance); };
         co_await backend_.read(raft::ReadLevel::stale, marking_patience, look);
         const std::optional<Item>& item = lookup.item;
-        if (item && item->expires != LogTime{}) read_marks_.add(key, item->expires);
+        if (item && item->is_evictable()) read_marks_.add(key, item->expires);
         if (job.spend(lookup_bytes)) co_await job.turn();
       }
     } catch (const Refusal&) {

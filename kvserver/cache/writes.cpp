@@ -12,18 +12,6 @@
 namespace kv {
 namespace {
 
-// Builds the error for a write that the state machine refused for lack of space. The message omits
-// the data size, because this node's store may be out of date.
-Refusal no_room(bool has_session) {
-  Refusal refusal(Refusal::Cause::full,
-                  "the data has reached --max-data, and too little of it can be evicted; delete "
-                  "keys, give them a ttl, or raise the limit");
-  // With a session, the client may have sent this request more than once, and another attempt may
-  // still be applied.
-  refusal.may_have_written = has_session;
-  return refusal;
-}
-
 // Throttles prefix deletions. Before it is proposed, a deletion reserves this many bytes per key
 // from the Scheduler's budget. That budget covers about a thousand keys at a time.
 constexpr std::size_t erasure_bytes = std::size_t{8} << 10;
@@ -48,9 +36,23 @@ Refusal refusal_of(const Replies& replies) {
   return refusal;
 }
 
-// Hashes the request as the client specified it. A ttl that came from this node's default is
-// excluded: a retry must have the same hash even on a node with a different default.
-std::uint64_t fingerprint_of(Command command, std::span<const Index> any_of) {
+// Whether version 4 cannot do what the operation asks. It never evicts a key in its last minute, or
+// without a ttl. An increment without a ttl may find a key that has a long one.
+bool needs_pins(const Operation& operation) {
+  const bool may_last = operation.ttl > short_ttl ||
+                        (operation.kind == Kind::increment && operation.ttl.count() == 0);
+  return operation.keeps_ttl || (operation.pin == Pin::yes && may_last);
+}
+
+Command without_pins(Command command) {
+  for (Operation& operation : command) operation.pin = Pin::if_short;
+  return command;
+}
+
+// Hashes the request as the client specified it. A retry must have the same hash on any node, so
+// this excludes a ttl that came from the node's default, and pins, which earlier releases ignore.
+std::uint64_t fingerprint_of(const Command& asked, std::span<const Index> any_of) {
+  Command command = without_pins(asked);
   for (Operation& operation : command) {
     if (operation.has_default_ttl) operation.ttl = raft::Duration(-1);
   }
@@ -94,16 +96,36 @@ raft::Result<std::optional<Bytes>> value_at(const Bytes& key, Index index, const
 
 }  // namespace
 
+void Cache::set_lifetime(Operation& operation, const Lifetime& asked) const {
+  operation.ttl = asked.ttl.value_or(limits_.default_ttl);
+  operation.has_default_ttl = !asked.ttl;
+  operation.keeps_ttl = asked.keeps_ttl;
+  if (asked.pin) {
+    operation.pin = *asked.pin ? Pin::yes : Pin::no;
+  } else if (is_short_ttl(operation.ttl)) {
+    operation.pin = Pin::by_default;
+  }
+}
+
+// Whether the committed cluster version has pins, as far as this node knows. The store hears of a
+// version only with the next command.
+bool Cache::has_pins() const {
+  return store_.state().version >= pins_version ||
+         backend_.status().version.machine >= pins_version;
+}
+
 Cache::Awaitable<Replies> Cache::write(Access& access, const Command& command,
                                        std::span<const Index> any_of) {
   Shape shape;
   shape.version = std::max(version_of(command), writable_version);
+  if (shape.version >= pins_version && std::ranges::none_of(command, needs_pins) && !has_pins()) {
+    return write(access, without_pins(command), any_of);
+  }
   shape.operations = command.size();
   shape.frees_space = frees_space(command);
   for (std::size_t at = 0; at < std::min(command.size(), operations_max); ++at) {
     const Operation& operation = command[at];
     shape.increments[at] = operation.kind == Kind::increment;
-    shape.is_evictable = shape.is_evictable || operation.ttl > protected_time;
     if (reads_value(operation)) shape.reads.emplace_back(at, operation.key);
     if (!shape.reads.empty() || operation.kind == Kind::erase_prefix) shape.lets_next_begin = false;
   }
@@ -119,10 +141,16 @@ Cache::Awaitable<Replies> Cache::propose(Access& access, Bytes command, Shape sh
                                          std::span<const Index> any_of) {
   if (!backend_.has_group()) co_await backend_.read(raft::ReadLevel::stale, access.time_left(), {});
   if (any_of.size() > 1) co_await choose_condition(access, command, shape, any_of);
-  if (!is_admitted_at_once(command, shape, store_.state())) co_await admit(access, command, shape);
+  if (store_.state().full != 0) co_await admit(access, command);
   const auto applied = co_await submit(access, std::move(command), shape);
   count_answer(access);
-  if (!applied) throw Refusal(applied.error(), {true, access.is_late()});
+  if (!applied) {
+    Refusal refusal(applied.error(), {true, access.is_late()});
+    if (applied.code() == raft::Errc::version_too_old && shape.version >= pins_version) {
+      refusal.detail = "; ttl=keep and a pin for more than a minute need cluster version 5";
+    }
+    throw std::move(refusal);
+  }
   if (const Fingerprint first = fingerprint_in(applied->reply);
       first && first != shape.fingerprint) {
     throw Refusal(Refusal::Cause::reused,
@@ -136,7 +164,7 @@ Cache::Awaitable<Replies> Cache::propose(Access& access, Bytes command, Shape sh
   if (replies->empty() && !access.session.client.empty()) {
     throw Refusal(raft::Error{raft::Errc::session_expired}, Attempt{});
   }
-  if (is_refusal(*replies)) throw no_room(!access.session.client.empty());
+  if (is_refusal(*replies)) co_await refuse_as_full(access, replies->back().change_index);
   if (replies->size() != shape.operations || has_failed(replies->back().outcome)) {
     throw refusal_of(*replies);
   }

@@ -36,6 +36,7 @@ struct RequestHeaders {
   // Parts of a write.
   std::optional<std::string_view> content_range{};
   std::optional<std::string_view> ttl{};  ///< X-KV-TTL.
+  std::optional<std::string_view> pin{};  ///< X-KV-Pin.
   bool is_speculative = false;            ///< A browser's prefetch or prerender.
 };
 

@@ -159,6 +159,7 @@ struct RequestReader::Parser final : http::basic_parser<true> {
       default:
         if (beast::iequals(name_text, "Idempotency-Key")) keep(headers.idempotency_key, value);
         if (beast::iequals(name_text, "X-KV-TTL")) keep(headers.ttl, value);
+        if (beast::iequals(name_text, "X-KV-Pin")) keep(headers.pin, value);
         if (beast::iequals(name_text, "Last-Event-ID")) keep(headers.last_event_id, value);
         if (beast::iequals(name_text, "Sec-Fetch-Site")) keep(headers.fetch_site, value);
         if (marks_speculation(name_text, value)) headers.is_speculative = true;

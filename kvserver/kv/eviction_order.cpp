@@ -314,6 +314,8 @@ const EvictionOrder::Candidates::Head* EvictionOrder::Candidates::head_of(Queue 
     order_.map_.walk({prefix, from}, [&](BytesView record, BytesView value) {
       raft::util::Reader in(record.substr(prefix.size()));
       const Index used{boost::endian::endian_reverse(in.u64())};
+      // Each renewal leaves a tombstone, also in a queue that loses no key for a long time.
+      if (heads.empty() && order_.rules_.notes_heads) order_.state_.order.heads[queue] = used.value;
       if (used == state.applied) return false;
       const raft::Duration expires(static_cast<std::int64_t>(raft::util::Reader(value).u64()));
       heads.push_back({used, {Bytes(in.take(in.remaining())), {expires}, queue}});

@@ -32,8 +32,7 @@ class EvictionOrder {
  public:
   enum Queue : std::uint8_t { probation, proven };
 
-  /// A key proposed for eviction. The caller keeps the key if it expires within `protected_time` (a
-  /// minute), so that a key used as a short-lived lock is never lost to eviction.
+  /// A key proposed for eviction. The caller keeps the key if its rules protect that deadline.
   struct Candidate {
     Bytes key;
     LogTime expires;

@@ -4,6 +4,8 @@
 
 #include <cstdint>
 
+#include "kvserver/kv/command.hpp"
+
 namespace kv {
 
 /// Each enumerator's value is the first cluster version that has the feature.
@@ -23,6 +25,8 @@ enum class Feature : std::uint8_t {
   /// The cluster executes the retry of a command that it refused for lack of space, instead of
   /// repeating the refusal.
   new_attempts = 4,
+  /// Commands have format 2. A pin protects a key from eviction, and its last minute does not.
+  pins = pins_version,
 };
 
 constexpr bool has(std::uint64_t version, Feature feature) {

@@ -1,7 +1,6 @@
 // What commands do to the map: nothing but a function of the log.
 #pragma once
 
-#include <chrono>
 #include <mutex>
 #include <optional>
 
@@ -22,19 +21,16 @@ inline constexpr std::size_t removed_at_once = 64;
 /// Writes make room for what they add, each time that State::bytes passes a multiple of this: it is
 /// expensive on a disk to look for keys that may go. A part of the format.
 inline constexpr std::uint64_t growth_step = std::uint64_t{4} << 10;
-/// Keys with so long to live or less are never evicted, so that a short lock is a promise. A part
-/// of the format.
-inline constexpr raft::Duration protected_time = std::chrono::minutes(1);
-/// A full store lets a key get so long a time to live, although its deadline adds a record: the key
-/// is evicted before it becomes protected. A part of the format.
-inline constexpr raft::Duration releasing_ttl = 2 * protected_time;
-
+/// An empty command counts so many keys of earlier versions at most, and stops after
+/// `values_read_max` bytes; see PinState::is_counting. A part of the format.
+inline constexpr std::size_t counted_at_once = 1024;
 /// One search for keys to evict passes over so many others at most. A part of the format.
 inline constexpr std::size_t spared_at_once = 1024;
 
 /// What an operation adds to State::bytes, as far as a full store has to refuse that; negative if
 /// it shrinks the data. `old`: its key's item. A part of the format.
-std::int64_t growth_of(const Operation& operation, const std::optional<ItemView>& old);
+std::int64_t growth_of(const Operation& operation, const std::optional<ItemView>& old,
+                       const State& state);
 
 /// The map's writer. One thread at a time but for what says "any thread".
 class Machine {
@@ -66,9 +62,9 @@ class Machine {
   State state() const;
   /// The highest State::bytes that was published since the last call. Any thread.
   std::uint64_t take_peak_bytes();
-  /// Counts the bytes by which writes in this process have increased the data that may not be
-  /// evicted. As of the last publish(). Any thread.
-  std::uint64_t pinned_growth() const;
+  /// How many commands that write or erase keys this process has applied. As of the last publish().
+  /// Any thread.
+  std::uint64_t writes() const;
   /// The log's time: that of the last entry, and what has passed since by this node's clock. A
   /// hint, on which nothing that is replicated may depend. Any thread.
   LogTime now() const;
@@ -82,6 +78,7 @@ class Machine {
   void raise_version(std::uint32_t version);
   Replies execute(const Command& command);
   bool is_short_of_room() const;
+  bool may_not_fit(const Command& command) const;
   bool has_room(std::uint64_t bytes_before, std::int64_t growth, const Command& command);
   bool can_evict(std::uint64_t bytes, const Command& command);
   bool can_evict_after(BytesView after, std::uint64_t bytes, const Command& command);
@@ -91,23 +88,26 @@ class Machine {
   void make_room(std::uint64_t bytes_before, const Command* command);
   bool may_remove(std::uint64_t bytes);
   bool is_above_limit() const { return state_.limit != 0 && state_.bytes > state_.limit; }
-  void expire();
+  void expire(BytesView prefix, std::uint64_t& next_deadline);
   void evict_by_deadline();  // In old_rules.cpp.
   void evict_by_use(std::span<const Operation> command);
   bool evict_from(EvictionOrder::Candidates& candidates);
   void evict_any_but(std::span<const Operation> command);
   bool spare(const EvictionOrder::Candidate& candidate, const ItemView& item);
   void mark_read(BytesView marks);
+  void count_former_keys();
 
   Found find(BytesView key);
-  Reply write(BytesView key, const Found& old, BytesView value, LogTime expires);
+  ItemView with_lifetime(const Operation& operation, const Found& old) const;
+  ItemView write(const Operation& operation, const Found& old, BytesView value);
   void store(BytesView key, const Found& old, const ItemView& item, BytesView bytes);
   void remove(BytesView key, const ItemView& item, Event event);
   void move_deadline(BytesView key, LogTime from, LogTime to, Use use, std::uint64_t cost);
+  void move_pin(BytesView key, LogTime from, LogTime to);
+  void count_unevictable(BytesView key, const ItemView& item, bool is_added);
   bool is_evictable(LogTime expires) const;
   LogTime first_evictable_deadline() const;
-  LogTime later_or_never(raft::Duration ttl) const;
-  raft::Duration left_until(LogTime deadline) const;
+  Reply found_reply(const ItemView& item) const;
 
   raft::OrderedMap& map_;
   ChangeHistory& history_;
@@ -121,13 +121,13 @@ class Machine {
   // What the present entry may still remove: so many bytes, and then so many keys.
   std::uint64_t bytes_owed_ = 0;
   std::size_t removals_left_ = 0;
-  std::uint64_t pinned_growth_ = 0;
+  std::uint64_t writes_ = 0;
   Bytes counted_last_;  // The deadline's record at which can_evict() stopped. No answer depends on
                         // it.
 
   mutable std::mutex mutex_;
   State published_;
-  std::uint64_t published_pinned_growth_ = 0;
+  std::uint64_t published_writes_ = 0;
   std::uint64_t peak_bytes_ = 0;
   raft::Duration published_at_{0};  // When its time was new, since the computer was booted.
 };

@@ -9,11 +9,16 @@
 namespace kv {
 
 Rules rules_of(std::uint32_t version) {
+  if (has(version, Feature::pins)) return {};
   return {.evicts_by_use = has(version, Feature::eviction_order),
           .notes_founding = has(version, Feature::founding_index),
           .weighs_keys = has(version, Feature::weighed_eviction),
           .always_makes_room = has(version, Feature::certain_room),
-          .refuses_growth = has(version, Feature::refused_growth)};
+          .refuses_growth = has(version, Feature::refused_growth),
+          .notes_heads = false,
+          .has_pins = false,
+          .protected_time = short_ttl,
+          .releasing_ttl = 2 * short_ttl};
 }
 
 // Version 1. Above the limit, removes what would expire next, but for what is protected. Not before

@@ -1,14 +1,18 @@
 // record   := "d" key -> item | "e" deadline:u64 key -> "" | "s" -> state
+//           | "p" deadline:u64 key -> "" | "c" -> "d" key                     (from version 5 on)
 // item     := create_index:u64 change_index:u64 version:u64 expires:u64 value
+//                                              (the top bit of expires: the key is pinned)
 // state    := format:u8=1 number:u64{10} | format:u8=2 number:u64{18} founded_at:u64?
 //           | format:u8=3..4 number:u64{20} founded_at:u64?
+//           | format:u8=5 number:u64{26} founded_at:u64?
 //                                              (see for_each_number; founded_at unless it is 0)
 //
 // The state's format is the version of the machine. Version 2 has further records, and gives a
 // deadline a value: eviction_order.cpp.
 //
 // Deadlines are records of the same map, so that a restart or a snapshot has no index to rebuild,
-// and with RocksDB the index takes no memory.
+// and with RocksDB the index takes no memory. Those of pinned keys are apart, so that a search for
+// keys to evict never passes over them.
 //
 // Numbers are little-endian, but for deadlines: big-endian bytes sort as the numbers do.
 #include "kvserver/kv/records.hpp"
@@ -24,6 +28,8 @@ namespace {
 
 using raft::util::Reader;
 using raft::util::Writer;
+
+constexpr std::uint64_t pinned_item_bit = std::uint64_t{1} << 63;
 
 // In the order of the format. `AnyState` is State or const State.
 template <class AnyState, class Visit>
@@ -41,6 +47,12 @@ void for_each_number(AnyState& state, Visit visit) {
   }
   if (!has(state.version, Feature::weighed_eviction)) return;
   for (auto& number : order.queued_bytes) visit(number);
+  if (!has(state.version, Feature::pins)) return;
+  auto& pins = state.pins;
+  for (auto* number : {&pins.next_deadline, &pins.keys, &pins.bytes, &pins.permanent_bytes,
+                       &pins.is_counting, &pins.protected_until}) {
+    visit(*number);
+  }
 }
 
 LogTime time_of(std::uint64_t number) {
@@ -56,7 +68,7 @@ Bytes encode(const ItemView& item) {
   out.u64(item.create_index.value);
   out.u64(item.change_index.value);
   out.u64(item.version);
-  out.u64(nanoseconds(item.expires));
+  out.u64(nanoseconds(item.expires) | (item.is_pinned ? pinned_item_bit : 0));
   bytes.append(item.value);
   return bytes;
 }
@@ -67,9 +79,16 @@ ItemView read_item(BytesView bytes) {
   item.create_index = {in.u64()};
   item.change_index = {in.u64()};
   item.version = in.u64();
-  item.expires = time_of(in.u64());
+  const std::uint64_t expires = in.u64();
+  item.expires = time_of(expires & ~pinned_item_bit);
+  item.is_pinned = (expires & pinned_item_bit) != 0;
   item.value = in.take(in.remaining());
   return item;
+}
+
+std::optional<std::uint64_t> State::unevictable_bytes() const {
+  if (keys != 0 && (!has(version, Feature::pins) || pins.is_counting != 0)) return std::nullopt;
+  return pins.bytes + pins.permanent_bytes;
 }
 
 Bytes encode(const State& state) {
@@ -98,8 +117,8 @@ Result<State> decode_state(BytesView bytes) {
 
 void set_data_key(BytesView key, Bytes& out) { out.assign(data_prefix).append(key); }
 
-Bytes deadline_key(LogTime deadline, BytesView key) {
-  Bytes out(deadline_prefix);
+Bytes deadline_key(LogTime deadline, BytesView key, BytesView prefix) {
+  Bytes out(prefix);
   const std::uint64_t number = boost::endian::native_to_big(nanoseconds(deadline));
   out.append(reinterpret_cast<const char*>(&number), sizeof number);
   out.append(key);

@@ -2,8 +2,10 @@
 // state.
 #pragma once
 
+#include <algorithm>
 #include <array>
 #include <cstdint>
+#include <optional>
 
 #include <libraft/error.hpp>
 #include <libraft/types.hpp>
@@ -31,13 +33,17 @@ struct BasicItem {
   Index change_index{};       ///< The entry that wrote this value.
   std::uint64_t version = 0;  ///< How many writes since the key appeared; 1 for the first.
   LogTime expires{};          ///< 0: never.
+  bool is_pinned = false;     ///< It expires, but is never evicted.
   bool operator==(const BasicItem&) const = default;
+
+  bool is_evictable() const { return expires != LogTime{} && !is_pinned; }
 };
 using Item = BasicItem<Bytes>;
 using ItemView = BasicItem<BytesView>;
 
 inline Item copy(const ItemView& item) {
-  return {Bytes(item.value), item.create_index, item.change_index, item.version, item.expires};
+  return {Bytes(item.value), item.create_index, item.change_index,
+          item.version,      item.expires,      item.is_pinned};
 }
 
 Bytes encode(const ItemView& item);
@@ -61,6 +67,20 @@ struct OrderState {
   bool operator==(const OrderState&) const = default;
 };
 
+/// From version 5 on: the numbers of the keys that cannot be evicted.
+struct PinState {
+  std::uint64_t next_deadline = ~std::uint64_t{0};  ///< No pinned key expires before.
+  std::uint64_t keys = 0;                           ///< Pinned keys that have a time to live,
+  std::uint64_t bytes = 0;                          ///< and their part of State::bytes.
+  std::uint64_t permanent_bytes = 0;                ///< Of keys without a time to live.
+  /// 1: `permanent_bytes` lacks the keys after the one in the record `counted_key`. Earlier
+  /// versions did not keep that sum, so empty commands count their keys, a few at a time.
+  std::uint64_t is_counting = 0;
+  /// No key with a deadline up to this log time is evicted. Version 4 had promised that.
+  std::uint64_t protected_until = 0;
+  bool operator==(const PinState&) const = default;
+};
+
 /// What the data amounts to. Numbers only, a function of the log like all the rest.
 struct State {
   /// What a key takes beside its bytes, roughly.
@@ -68,7 +88,7 @@ struct State {
 
   Index applied;           ///< The last entry whose effects are in the data.
   std::uint64_t time = 0;  ///< That entry's log time in nanoseconds.
-  std::uint64_t next_deadline = ~std::uint64_t{0};  ///< No key expires before.
+  std::uint64_t next_deadline = ~std::uint64_t{0};  ///< No unpinned key expires before.
   std::uint64_t keys = 0;      ///< With those whose time is over and that are still to be removed.
   std::uint64_t bytes = 0;     ///< Of keys and values, with the overhead.
   std::uint64_t expiring = 0;  ///< Keys with a time to live.
@@ -81,7 +101,13 @@ struct State {
   /// From version 2 on: the index at which a restore or recovery last began a new cluster with this
   /// data. Lower ones were given out by a former cluster. 0: there was none.
   Index founded_at{};
+  PinState pins{};
   bool operator==(const State&) const = default;
+
+  /// No key expires before this log time.
+  std::uint64_t first_deadline() const { return std::min(next_deadline, pins.next_deadline); }
+  /// The bytes of pinned and of permanent keys. Absent: they have not been counted yet.
+  std::optional<std::uint64_t> unevictable_bytes() const;
 
   /// What a key adds to `bytes`. One that expires has a second record, that of its deadline.
   static std::uint64_t cost_of(BytesView key, std::size_t value_bytes, bool expires) {
@@ -94,7 +120,8 @@ struct State {
   /// How many records the map has, the state's own included.
   std::uint64_t records() const {
     const std::uint64_t sweeps = order.sweep == OrderState::under_way ? 1 : 0;
-    return keys + expiring + order.queued[0] + order.queued[1] + order.ghost_records + sweeps + 1;
+    return keys + expiring + order.queued[0] + order.queued[1] + order.ghost_records + sweeps +
+           pins.is_counting + 1;
   }
 
   /// Whether the data is so near its limit that the use of keys is worth writing down.
@@ -112,15 +139,17 @@ Bytes encode(const State& state);
 /// Errors: corrupt, newer_format.
 Result<State> decode_state(BytesView bytes);
 
-/// Under "d" the clients' keys, under "e" a record for each deadline, in their order, and the
-/// state.
+/// Under "d" the clients' keys, under "e" a record for each deadline, in their order, under "p"
+/// the same for pinned keys, and the state.
 inline constexpr BytesView data_prefix = "d";
 inline constexpr BytesView deadline_prefix = "e";
+inline constexpr BytesView pinned_prefix = "p";
+inline constexpr BytesView counted_key = "c";
 inline constexpr BytesView state_key = "s";
 
 /// Overwrites `out`, whose memory is kept from call to call.
 void set_data_key(BytesView key, Bytes& out);
-Bytes deadline_key(LogTime deadline, BytesView key);
+Bytes deadline_key(LogTime deadline, BytesView key, BytesView prefix = deadline_prefix);
 
 struct Deadline {
   LogTime at;

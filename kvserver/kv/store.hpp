@@ -95,12 +95,6 @@ class Store {
   /// and then returns `erased_at_once`. Errors as get().
   Result<std::size_t> keys_to_erase(BytesView prefix) const;
 
-  /// How much of State::bytes eviction could free, without the keys that `command` names. It may
-  /// stop counting at `enough`. Errors as get().
-  Result<std::uint64_t> evictable_bytes(std::uint64_t enough, const Command& command) const;
-  /// See Machine::pinned_growth().
-  std::uint64_t pinned_growth() const { return machine_.pinned_growth(); }
-
   /// A store on disk begins to free the space of the keys that are gone. Any thread.
   void request_compaction();
   /// Whether that work has yet to end. Any thread.
@@ -117,6 +111,8 @@ class Store {
   Index applied() const { return machine_.applied(); }
   /// See Machine::take_peak_bytes().
   std::uint64_t take_peak_bytes() { return machine_.take_peak_bytes(); }
+  /// See Machine::writes().
+  std::uint64_t writes() const { return machine_.writes(); }
   /// See Machine::now().
   LogTime now() const { return machine_.now(); }
 
@@ -127,7 +123,6 @@ class Store {
  private:
   Store(std::unique_ptr<raft::OrderedMap> map, std::size_t history_bytes);
 
-  Result<std::uint64_t> queued_bytes_without(const Command& command, const State& known) const;
   Result<void> get_records(std::span<const Bytes> records, Glance* glance,
                            const raft::OrderedMap::Visitor& visit) const;
   bool take_state(BytesView bytes, Result<State>& known) const;
@@ -139,8 +134,8 @@ class Store {
 };
 
 /// What the leader has to propose so that time passes for the store when nothing else is written:
-/// keys are due, or above the bound; for a minute no entry has told the time; or the bound is
-/// another than `limit`. Absent: nothing. `now` as Store::now(). Pure.
+/// keys are due, above the bound, or still to be counted; for a minute no entry has told the time;
+/// or the bound is another than `limit`. Absent: nothing. `now` as Store::now(). Pure.
 std::optional<Bytes> next_tick(const State& state, LogTime now, std::uint64_t limit);
 
 }  // namespace kv

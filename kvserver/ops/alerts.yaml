@@ -81,7 +81,7 @@ groups:
         expr: max by (job) (kv_full) == 1
         for: 1m
         labels: {severity: critical}
-        annotations: {summary: "The cache is at its limit and no key may be evicted; give keys a ttl, or set --default-ttl"}
+        annotations: {summary: "The cache is at its limit and no key may be evicted; give keys a ttl, pin fewer keys, or raise --max-data"}
       - alert: KvserverLimitsDiffer
         expr: kv_own_data_limit_bytes != kv_data_limit_bytes
         for: 15m

@@ -16,6 +16,7 @@ raft_test(http_test QUICK
     loading_test.cpp
     metrics_test.cpp
     options_test.cpp
+    pins_test.cpp
     pipeline_test.cpp
     problem_test.cpp
     raw_client.cpp

@@ -117,7 +117,7 @@ TEST_CASE("an evictable key that cannot fit beside permanent ones is refused", "
   const std::string large(2000, 'v');
   const Command futile{{Kind::put, "k", large, Always{}, 1h}};
   CHECK(f.refusal_of(f.cache.write(f.access, futile)).cause == Refusal::Cause::full);
-  CHECK(f.backend.commands.empty());
+  CHECK(f.backend.value("k").empty());
   const Command small{{Kind::put, "k", "small", Always{}, 1h}};
   const Command shrinking{{Kind::put, "permanent", large, Always{}, 1h}};
   const Command& command = GENERATE(true, false) ? small : shrinking;

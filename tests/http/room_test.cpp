@@ -77,11 +77,16 @@ TEST_CASE("a full node that lags does not refuse what a deletion has made room f
   CHECK(f.serve(Method::put, target, "v").status == 201);
 }
 
-TEST_CASE("a cache that is full of keys in their last minute says so", "[http][cache][evict]") {
+TEST_CASE("a refusal says what fills the cache", "[http][cache][evict]") {
   Limited f;
-  f.store("soon", 990'000, 30s);
+  f.store("permanent", 1000);
+  f.backend.apply({{Kind::put, "lock", Bytes(GENERATE(990'000U, 1'100'000U), 'v'), Always{}, 1h,
+                    false, Pin::yes}});
   const Response refused = f.serve(Method::put, "/v1/kv/new?ttl=1h", std::string(20'000, 'v'));
-  CHECK_THAT(refused.body, Catch::Contains("last minute") && !Catch::Contains("--default-ttl"));
+  const std::string pinned = std::to_string(f.backend.store().state().pins.bytes);
+  CHECK_THAT(refused.body, Catch::Contains("1 of 2 keys have no ttl and take 1137 bytes") &&
+                               Catch::Contains("1 pinned keys take " + pinned + " bytes") &&
+                               Catch::Contains("pin=false"));
 }
 
 // Catches the alert that limits differ, on every node that is upgraded with the default limit.
@@ -103,8 +108,7 @@ TEST_CASE("the keys of a batch must fit together", "[http][cache][evict]") {
   CHECK(f.serve(Method::post, "/v1/batch", batch + "]").status == 507);
 }
 
-TEST_CASE("room that was measured is not counted on once permanent keys have taken it",
-          "[http][cache][evict]") {
+TEST_CASE("room is not counted on once permanent keys have taken it", "[http][cache][evict]") {
   Limited f;
   for (int key = 0; key < 100; ++key) f.store(std::to_string(key), 10'000, 1h);
   CHECK(f.put("first", 20'000) == 201);
@@ -119,9 +123,9 @@ TEST_CASE("a full node refuses a deadline that keeps a key, and takes one that r
           "[http][cache][evict]") {
   Limited f;
   f.store("pinned", 1'100'000);
-  CHECK(f.serve(Method::post, "/v1/kv/pinned?op=touch&ttl=60").status == 507);
+  CHECK(f.serve(Method::post, "/v1/kv/pinned?op=touch&ttl=1h&pin=true").status == 507);
   CHECK(f.backend.commands.empty());
-  CHECK(f.serve(Method::post, "/v1/kv/pinned?op=touch&ttl=120").status == 200);
+  CHECK(f.serve(Method::post, "/v1/kv/pinned?op=touch&ttl=1").status == 200);
 }
 
 TEST_CASE("the machine refuses writes that those under way leave no room for",

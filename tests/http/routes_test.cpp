@@ -24,7 +24,12 @@ class Routes : public Fixture {
     INFO(request.target << ": " << response.status << " " << response.body);
     if (backend.commands.empty()) return {};
     bytes_ = backend.commands.front();
-    return *decode_command(bytes_);
+    Command command = *decode_command(bytes_);
+    for (Operation& operation : command) {  // No case here asks for a pin.
+      CHECK(operation.pin == (is_short_ttl(operation.ttl) ? Pin::by_default : Pin::if_short));
+      operation.pin = Pin::if_short;
+    }
+    return command;
   }
   Command command(Method method, std::string_view target, std::string_view body = {}) {
     return command(Request{method, target, {}, std::string(body)});

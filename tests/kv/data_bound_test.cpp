@@ -11,6 +11,7 @@ namespace {
 // More than one search passes over.
 constexpr std::uint64_t many = 20 * operations_max;
 constexpr std::size_t large_bytes = 200'000;
+constexpr raft::Duration releasing_ttl = 2min;  // Up to version 4.
 
 void put_small(Bounded& cache, std::uint64_t count, raft::Duration ttl) {
   std::vector<Bytes> keys(operations_max);
@@ -61,7 +62,7 @@ TEST_CASE("large values make room however many small keys are to be passed over"
 
 // Writes that add data are admitted until the store says that it is full.
 TEST_CASE("a store is full as soon as what cannot be evicted is too much", "[kv][evict]") {
-  Bounded cache(GENERATE(false, true), 1200);
+  Bounded cache(GENERATE(false, true), 1200, 4);
   const Bytes half(770'000, 'v');
   cache.apply({{Kind::put, "pinned", half}});
   SECTION("with many queued keys in their last minute") {
@@ -145,7 +146,7 @@ TEST_CASE("a full store refuses all that adds data, from version 4 on", "[kv][ev
 }
 
 TEST_CASE("a full store executes all that adds no data", "[kv][evict]") {
-  Bounded cache(GENERATE(false, true), 10);
+  Bounded cache(GENERATE(false, true), 10, GENERATE(4U, 5U));
   overfill(cache);
   const Bytes same(value_bytes, 'w');
   const std::vector<Command> commands{{{Kind::put, "a", same}},
@@ -211,14 +212,14 @@ TEST_CASE("above a lowered limit keys that are due make room too", "[kv][evict]"
   CHECK(cache.state().bytes <= before.bytes);
 }
 
-// Version 4 begins on what version 3 has left. Returns the number of refusals.
-std::size_t check_load(std::uint64_t seed) {
+// Each version begins on what the one before has left. Returns the number of refusals.
+std::size_t check_load(std::uint64_t seed, std::uint32_t version) {
   test::MixedLoad load(seed);
   Driver driver(Store::in_memory());
   std::size_t refusals = 0;
   for (Index index{1}; index.value <= 400; index = index.next()) {
     CAPTURE(seed, index.value);
-    driver.version = index.value > 40 * (seed - 1) ? 4 : 3;
+    driver.version = index.value > 40 * (seed - 1) ? version : version - 1;
     const State before = driver.store().state();
     const Bytes bytes = load.next(driver.store(), true);
     const Replies replies = decode_replies(driver.apply_bytes(bytes, index, load.time())).value();
@@ -232,8 +233,9 @@ std::size_t check_load(std::uint64_t seed) {
 }
 
 TEST_CASE("no load makes a store grow above its limit", "[kv][evict][version]") {
+  const std::uint32_t version = GENERATE(4U, 5U);
   std::size_t refusals = 0;
-  for (std::uint64_t seed = 1; seed <= 4; ++seed) refusals += check_load(seed);
+  for (std::uint64_t seed = 1; seed <= 4; ++seed) refusals += check_load(seed, version);
   CHECK(refusals > 0);
 }
 

@@ -25,8 +25,7 @@ TEST_CASE("a put creates and then replaces, counting versions", "[kv][machine]")
   CHECK(driver.apply(put_command("k", "2"), {7}) == Reply{Outcome::replaced, {7}});
   driver.commit({7});
   CHECK(*driver.store().get("k") == Item{"2", {5}, {7}, 2});
-  State expected = test::state_of({{"k", {"2", {5}, {7}, 2}}}, {7});
-  expected.version = driver.version;
+  const State expected = test::state_of({{"k", {"2", {5}, {7}, 2}}}, {7}, driver.version);
   CHECK(driver.store().state() == expected);
 }
 
@@ -87,7 +86,7 @@ TEST_CASE("a command of an unknown format or kind stops the replica", "[kv][mach
   driver.commit({1});
   const State before = driver.store().state();
   const Bytes put = encode(put_command("k", "2"));
-  for (const Bytes& command : {'\x02' + put.substr(1), encode(Command{{Kind{99}, "k"}}),
+  for (const Bytes& command : {'\x03' + put.substr(1), encode(Command{{Kind{99}, "k"}}),
                                encode(Command{{Kind::put, "k", "2"}, {Kind{0}, "n"}})}) {
     CHECK_THROWS_AS(driver.apply_bytes(command, {2}, std::chrono::seconds(5)), raft::NewerFormat);
   }
@@ -122,9 +121,10 @@ TEST_CASE("a scan begins behind any key", "[kv][machine]") {
 constexpr auto second = std::chrono::seconds(1);
 constexpr auto minute = std::chrono::minutes(1);
 
+// Without a pin, however short the time to live is.
 Command with_ttl(Kind kind, BytesView key, BytesView value, raft::Duration ttl,
                  Condition condition = Always{}) {
-  return {{kind, key, value, condition, ttl}};
+  return {{kind, key, value, condition, ttl, false, Pin::no}};
 }
 
 std::vector<Event> events_of(Store& store, Index index) {
@@ -316,7 +316,7 @@ TEST_CASE("above the limit goes what would expire next, but for what is protecte
   const TemporaryFolder folder;
   Driver driver(make_store(GENERATE(false, true), folder));
   driver.apply(put_command("stays", Bytes(100, 'v')), {1});
-  driver.apply(with_ttl(Kind::put, "lock", Bytes(100, 'v'), minute), {2});
+  driver.apply({{Kind::put, "lock", Bytes(100, 'v'), Unchanged{}, minute}}, {2});
   driver.apply(with_ttl(Kind::put, "later", Bytes(100, 'v'), 3 * minute), {3});
   driver.apply(with_ttl(Kind::put, "sooner", Bytes(100, 'v'), 2 * minute), {4});
   driver.apply({{Kind::set_limit, {}, "1200"}}, {5});

@@ -98,9 +98,7 @@ TEST_CASE("a crash loses what is above the durable index and nothing else",
     CHECK(reopened.durable().durable_index() == asked);
     const Model& expected = written.history.at(asked.value);
     CHECK(test::contents_of(reopened.store()) == expected);
-    State state = test::state_of(expected, asked);
-    state.version = driver.version;
-    CHECK(reopened.store().state() == state);
+    CHECK(reopened.store().state() == test::state_of(expected, asked, driver.version));
     CHECK(meta_value(reopened.durable(), "applied") == std::to_string(asked.value));
   }
 }

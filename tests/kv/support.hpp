@@ -220,7 +220,7 @@ class Twin {
   }
 
   void make_room() {
-    const std::uint64_t from = state.time + at({protected_time}) + 1;
+    const std::uint64_t from = state.time + at({short_ttl}) + 1;
     Removal last = Removal::done;
     for (measure(); last == Removal::done; measure()) {
       state.full = 0;
@@ -290,6 +290,13 @@ inline State state_of(const Model& model, Index applied = {}) {
   twin.measure();
   twin.state.applied = applied;
   return twin.state;
+}
+/// The same in the format of `version`.
+inline State state_of(const Model& model, Index applied, std::uint32_t version) {
+  State state = state_of(model, applied);
+  state.version = version;
+  if (version >= 5) state.pins.permanent_bytes = state.bytes;
+  return state;
 }
 inline Bytes snapshot_of(const Model& model, Index applied) {
   return stream_of(model, state_of(model, applied));

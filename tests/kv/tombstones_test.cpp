@@ -97,5 +97,30 @@ TEST_CASE("whether a write finds room does not depend on earlier searches", "[kv
   CHECK_FALSE(replicas.put(8192));
 }
 
+// Catches writes that each pass over the tombstones of all renewals.
+TEST_CASE("beside a lock, writes pass over a renewal about once", "[kv][evict][pin]") {
+  CountingMap map;
+  ChangeHistory history{ChangeHistory::bytes_max_usual};
+  Machine machine{map, history};
+  Index index;
+  raft::Duration time = 1s;
+  const auto apply = [&](const Command& command) {
+    index = index.next();
+    machine.apply({index, {1}, {time += 1ms}, encode(command), {4, 5}});
+  };
+  const Bytes value(value_bytes, 'v');
+  apply({{Kind::set_limit, {}, std::to_string(200 * key_cost)}});
+  for (std::uint64_t key = 0; key < 400; ++key)
+    apply({{Kind::put, name(key), value, Always{}, 9h}});
+  for (int renewal = 0; renewal < 2000; ++renewal)
+    apply({{Kind::put, "session", "", Always{}, 1h}});
+  map.passed = 0;
+  for (std::uint64_t key = 400; key < 500; ++key) {
+    apply({{Kind::put, "lock", "", Unchanged{}, 1ms}});
+    apply({{Kind::put, name(key), value, Always{}, 9h}});
+  }
+  CHECK(map.passed < 2 * 2000);
+}
+
 }  // namespace
 }  // namespace kv::eviction_cases::tombstones

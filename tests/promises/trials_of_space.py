@@ -44,8 +44,9 @@ def full_while_keys_expire(api):
         large = (on_key("PUT", f"{prefix}large/{number}", VALUE) for number in itertools.count())
         for write in itertools.islice(large, FITTING - 4):
             attempt(api, write, leader)
+        pinned = {"op": "put", "value": "", "pin": True}
         brief = [
-            {"op": "put", "key": f"{prefix}brief/{number}", "value": "", "ttl": f"{number}0ms"}
+            {**pinned, "key": f"{prefix}brief/{number}", "ttl": f"{number}0ms"}
             for number in range(20, 120)
         ]
         attempt(api, batch(brief), leader)
@@ -82,8 +83,8 @@ def scan(api):
         leader = api.cluster.leader()
         follower, restarted = api.random.sample(api.cluster.others(leader), 2)
 
-        def put(name, ttl, value="small"):
-            attempt(api, on_key("PUT", prefix + name, value, ttl=ttl, timeout=60), leader)
+        def put(name, ttl, value="small", **more):
+            attempt(api, on_key("PUT", prefix + name, value, ttl=ttl, timeout=60, **more), leader)
 
         def put_new_keys(names):
             for name in names:
@@ -97,7 +98,8 @@ def scan(api):
         put_new_keys(range(FITTING * 3 // 4))
         brief_until = time.monotonic() + 60
         put("permanent", 0)
-        put("brief", 60)
+        put("pinned", HOUR, pin=True)
+        put("brief", 60, cas=0)
         for name in ("read", "read-next", "rewritten", "rewritten"):
             put(name, HOUR)
         # The first mark may be of earlier reads. The second one is proposed after it.
@@ -113,7 +115,7 @@ def scan(api):
         api.cluster.wait(lambda: leader.status()["bytes"] <= MAX_DATA, "the eviction ends")
 
         left = {key.removeprefix(prefix) for key in api.listing(prefix)}
-        protected = {"permanent", "brief"} if time.monotonic() < brief_until else {"permanent"}
+        protected = {"permanent", "pinned", *(["brief"] if time.monotonic() < brief_until else [])}
         promises.PROTECTED.check(protected <= left, f"{protected - left} was evicted")
         promises.USED.check({"read", "rewritten"} <= left, f"only {sorted(left)} are left")
         check_replicas_agree(api, f"{prefix}new/", promises.SAME_VICTIMS)

@@ -2,6 +2,7 @@
 // store might have are planted, to see that they are noticed.
 #include <catch2/catch.hpp>
 #include <chrono>
+#include <list>
 #include <set>
 
 #include "sim/kv/subject.hpp"
@@ -30,6 +31,8 @@ struct Campaign {
       evicted = std::max(evicted, state.evicted);
       refusals = std::max(refusals, checked_store_of(machine).refusals());
       retries = std::max(retries, checked_store_of(machine).successful_retries());
+      pins = std::max(pins, checked_store_of(machine).pins_seen());
+      has_kept_promise = has_kept_promise || state.pins.protected_until != 0;
       proven = std::max(proven, state.order.queued[EvictionOrder::proven]);
       ghost_records = std::max(ghost_records, state.order.ghost_records);
       if (state.keys != 0) versions.insert(state.version);
@@ -48,6 +51,8 @@ struct Campaign {
   std::uint64_t evicted = 0;
   std::uint64_t refusals = 0;
   std::uint64_t retries = 0;
+  std::uint64_t pins = 0;
+  bool has_kept_promise = false;  // The version rose to 5 beside a key in its last minute.
   std::uint64_t proven = 0;
   std::uint64_t ghost_records = 0;
   std::set<std::uint32_t> versions;
@@ -61,13 +66,43 @@ enum class Bug {
   old_rules,       // All nodes keep the rules of version 2, which do not hold the bound.
   no_refusals,     // All nodes keep the rules of version 3, which execute every write.
   false_event,     // All nodes tell watchers of a deletion that has not happened.
+  lost_pin,        // All nodes ignore pin=true.
+  no_default_pin,  // All nodes leave a short lock or counter unpinned.
+  touch_unpins,    // All nodes write a touched key anew.
+  evicted_pin,     // All nodes remove a pinned key when they make room.
+  lost_deadline,   // All nodes take ttl=keep for ttl=0.
 };
+
+// The bugs of pins, in which all replicas agree. `command` is a view of `bytes`.
+void tamper_with_pins(Bug bug, const Store& store, Command command, Bytes& bytes) {
+  std::list<Bytes> texts;
+  for (Operation& operation : command) {
+    if (bug == Bug::lost_pin && operation.pin == Pin::yes) operation.pin = Pin::no;
+    if (bug == Bug::no_default_pin && operation.pin == Pin::by_default) operation.pin = Pin::no;
+    if (bug == Bug::lost_deadline) operation.keeps_ttl = false;
+    if (bug != Bug::touch_unpins || operation.kind != Kind::touch) continue;
+    if (const auto item = store.get(operation.key).value(); item && item->is_pinned) {
+      operation.kind = Kind::put;
+      operation.value = texts.emplace_back(item->value);
+    }
+  }
+  if (bug == Bug::evicted_pin && command.empty()) {
+    const auto take = [&](BytesView key, const ItemView& item) {
+      if (item.is_pinned) command.push_back({Kind::erase, texts.emplace_back(key)});
+      return command.empty();
+    };
+    store.scan({}, take).value();
+  }
+  bytes = encode(command, fingerprint_in(bytes.substr(1)), begun_in(bytes));
+}
 
 Tamper tamper_of(Bug bug, std::uint64_t process) {
   return [bug, process](Store& store, raft::AppliedEntry& entry, Bytes& bytes) {
     const Command command = decode_command(bytes).value();
     const auto is = [&](Kind kind) { return command.size() == 1 && command[0].kind == kind; };
-    if (bug == Bug::own_clock) {
+    if (bug >= Bug::lost_pin) {
+      tamper_with_pins(bug, store, command, bytes);
+    } else if (bug == Bug::own_clock) {
       entry.time.since_founding += std::chrono::milliseconds(100 * process);
     } else if (bug == Bug::own_limit && is(Kind::set_limit)) {
       bytes = encode(Command{{Kind::set_limit, {}, std::to_string(2000 + 100 * process)}});
@@ -104,7 +139,9 @@ TEST_CASE("the key-value store survives whole clusters under faults", "[sim][kv]
   CHECK(campaign.retries > 0);
   CHECK(campaign.proven > 1);
   CHECK(campaign.ghost_records > 0);
-  CHECK(campaign.versions == std::set<std::uint32_t>{1, 2, 3, 4});
+  CHECK(campaign.versions == std::set<std::uint32_t>{1, 2, 3, 4, 5});
+  CHECK(campaign.pins > 50);
+  CHECK(campaign.has_kept_promise);
 }
 
 TEST_CASE("the store on RocksDB survives whole clusters under faults", "[sim][kv][rocksdb]") {
@@ -146,6 +183,8 @@ TEST_CASE("a store whose nodes disagree on what is gone is noticed", "[sim][kv][
   CAPTURE(static_cast<int>(bug));
   std::uint64_t processes = 0;
   Setup setup;
+  // Those rules cannot read the commands of version 5.
+  if (bug == Bug::old_rules || bug == Bug::no_refusals) setup.version = 4;
   setup.bug = [&] { return tamper_of(bug, ++processes); };
   std::uint64_t seed = 1;
   while (seed <= 40 && sim::run(seed, options(), subject(setup)).violations.empty()) {
@@ -153,6 +192,25 @@ TEST_CASE("a store whose nodes disagree on what is gone is noticed", "[sim][kv][
     processes = 0;
   }
   CHECK(seed <= 40);
+}
+
+TEST_CASE("a store that breaks a rule of pins is noticed", "[sim][kv][mutant][pin]") {
+  const auto row =
+      GENERATE(table<Bug, std::string>({{Bug::lost_pin, "lacks its pin"},
+                                        {Bug::no_default_pin, "lacks its pin"},
+                                        {Bug::touch_unpins, "lacks its pin"},
+                                        {Bug::evicted_pin, "is protected and gone"},
+                                        {Bug::lost_deadline, "has not kept its deadline"}}));
+  const Bug bug = std::get<0>(row);
+  CAPTURE(static_cast<int>(bug));
+  Setup setup;
+  setup.bug = [bug] { return tamper_of(bug, 0); };
+  std::vector<sim::Summary::Violation> found;
+  for (std::uint64_t seed = 1; seed <= 40 && found.empty(); ++seed) {
+    found = sim::run(seed, options(), subject(setup)).violations;
+  }
+  REQUIRE_FALSE(found.empty());
+  CHECK_THAT(found.front().what, Catch::Contains(std::get<1>(row)));
 }
 
 }  // namespace

@@ -34,6 +34,8 @@ class CheckedStore {
   std::uint64_t refusals() const { return refusals_; }
   /// How many later attempts of refused commands it has not refused.
   std::uint64_t successful_retries() const { return successful_retries_; }
+  /// How often it has held a pinned key after an entry.
+  std::uint64_t pins_seen() const { return pins_seen_; }
   /// The first violation.
   const std::optional<std::string>& violation() const { return violation_; }
 
@@ -41,6 +43,7 @@ class CheckedStore {
     const Items before = items_of(judged());
     const State state_before = judged().state();
     Bytes bytes = with_registers(with_deadlines(entry.command, judged()), judged());
+    const Bytes asked = bytes;
     raft::AppliedEntry told = entry;
     if (tamper_) tamper_(*store_, told, bytes);
     told.command = bytes;
@@ -48,7 +51,9 @@ class CheckedStore {
     if (twin_ && twin_->machine().apply(told) != reply) fail("the two stores reply differently");
     const auto decoded = decode_command(bytes);
     const Command command = decoded ? *decoded : Command();
-    check_keys(before, command, entry.time);
+    const auto meant = decode_command(asked);
+    check_keys(before, meant ? *meant : Command(), entry.time);
+    if (meant && entry.version.machine >= 5) check_pins(before, state_before, *meant, reply);
     check_replies(before, told, command, reply);
     if (entry.version.machine >= 3) {
       if (auto wrong = test::check_bound(judged(), command, state_before.bytes)) fail(*wrong);
@@ -105,6 +110,7 @@ class CheckedStore {
 
   void check_keys(const Items& before, const Command& command, LogTime now) {
     const Items after = items_of(judged());
+    const State state = judged().state();
     const auto is_over = [&](const Item& item) {
       return item.expires != LogTime{} && item.expires <= now;
     };
@@ -117,10 +123,52 @@ class CheckedStore {
                                                     : entry.first == operation.key;
       };
       const auto& [key, item] = entry;
-      const bool is_evictable = item.expires.since_founding > now.since_founding + protected_time;
+      const bool is_evictable = test::may_be_evicted(state, item);
       const bool may_go = is_over(item) || is_evictable || std::ranges::any_of(command, names_it);
       if (!may_go && !after.contains(key)) fail(key + " is protected and gone");
     }
+  }
+
+  // check_keys() trusts the pins that the store shows, so this compares them with the commands.
+  void check_pins(const Items& before, const State& former, const Command& command,
+                  BytesView reply) {
+    const State state = judged().state();
+    if (auto wrong = test::check_sums(judged())) fail(*wrong);
+    const auto replies = decode_replies(reply);
+    const bool has_run = replies && (replies->empty() || !has_failed(replies->back().outcome));
+    for (const auto& [key, item] : items_of(judged())) {
+      const auto found = before.find(key);
+      const Item* old =
+          found == before.end() || state.is_over(found->second.expires) ? nullptr : &found->second;
+      const bool was_in_last_minute =
+          former.version < 5 && old != nullptr &&
+          nanoseconds(old->expires) <= state.time + nanoseconds({short_ttl});
+      if (was_in_last_minute && test::may_be_evicted(state, *old)) fail("the rise exposes " + key);
+      const auto write = std::ranges::find(command, key, &Operation::key);
+      const bool is_written = has_run && write != command.end() && write->kind != Kind::get;
+      const bool is_pinned =
+          is_written ? must_pin(*write, old, state) : old != nullptr && old->is_pinned;
+      if (item.is_pinned != is_pinned) fail(key + (is_pinned ? " lacks its pin" : " has a pin"));
+      if (is_written && write->keeps_ttl && (old == nullptr || old->expires != item.expires)) {
+        fail(key + " has not kept its deadline");
+      }
+      pins_seen_ += item.is_pinned ? 1 : 0;
+    }
+  }
+
+  // The table of the manual.
+  static bool must_pin(const Operation& write, const Item* old, const State& state) {
+    const bool was_pinned = old != nullptr && old->is_pinned;
+    if (write.pin == Pin::yes) return true;
+    if (write.keeps_ttl) return was_pinned;
+    const bool may_pin = write.pin != Pin::no && is_short_ttl(write.ttl);
+    const bool is_lock =
+        may_pin && (write.pin == Pin::if_short || write.condition != Condition(Always{}));
+    if (write.kind == Kind::put) return is_lock;
+    if (write.kind == Kind::increment) return old != nullptr ? was_pinned : may_pin;
+    const bool is_of_version_4 =
+        old != nullptr && old->expires != LogTime{} && !test::may_be_evicted(state, *old);
+    return was_pinned || is_lock || (is_of_version_4 && write.pin != Pin::no);
   }
 
   void check_replies(const Items& before, const raft::AppliedEntry& entry, const Command& command,
@@ -196,6 +244,7 @@ class CheckedStore {
   const Tamper tamper_;
   std::optional<std::string> violation_;
   std::uint64_t refusals_ = 0;
+  std::uint64_t pins_seen_ = 0;
   std::uint64_t successful_retries_ = 0;
   // The watcher: the values that it knows, and where it reads on.
   std::map<Bytes, Bytes> watched_;

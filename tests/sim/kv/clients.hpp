@@ -51,7 +51,7 @@ inline raft::Duration some_ttl(const Draw& draw) {
     case 2:
       return std::chrono::milliseconds(draw(1, 3000));
     case 3:
-      return protected_time + std::chrono::milliseconds(draw(1, 3000));
+      return short_ttl + std::chrono::milliseconds(draw(1, 3000));
     default:
       return std::chrono::seconds(draw(100, 600));
   }
@@ -64,6 +64,8 @@ inline Bytes some_batch(const Draw& draw, std::uint64_t number, std::uint32_t ve
   const std::uint64_t count = draw(1, 4);
   std::array<Bytes, 3> keys;
   std::array<Bytes, 3> values;
+  // The other half has format 1, so that runs with upgrades write keys before the rise.
+  const bool has_pins = version >= 5 && draw(0, 2) == 0;
   Command command;
   for (std::uint64_t at = 0; at < count; ++at) {
     const Kind kind = kinds.at(draw(0, kinds.size()));
@@ -74,6 +76,10 @@ inline Bytes some_batch(const Draw& draw, std::uint64_t number, std::uint32_t ve
       values.at(at) = std::to_string(number) + Bytes(padding, 'v');
     }
     command.push_back({kind, keys.at(at), values.at(at), some_condition(draw), some_ttl(draw)});
+    if (!has_pins) continue;
+    Operation& added = command.back();
+    added.pin = std::array{Pin::by_default, Pin::by_default, Pin::yes, Pin::no}.at(draw(0, 4));
+    added.keeps_ttl = added.ttl.count() == 0 && draw(0, 2) == 0;
   }
   if (version >= 4 && draw(0, 2) == 0) return encode(command, number, Index{});
   const bool has_fingerprint = version >= 2 && draw(0, 4) == 0;
