@@ -29,13 +29,7 @@ target_link_libraries(kvserver_http
   PUBLIC kvserver_store Boost::headers Boost::program_options OpenSSL::SSL
   PRIVATE libraft_flags)
 
-# The dashboard is embedded as a string literal, which clang limits to 64 KiB.
-set(page_header ${CMAKE_CURRENT_BINARY_DIR}/generated/kvserver/ui/dashboard_page.hpp)
-set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ui/dashboard.html)
-file(READ ui/dashboard.html page)
-file(CONFIGURE OUTPUT ${page_header} @ONLY
-  CONTENT "inline constexpr char dashboard_page[] = R\"html(@page@)html\";\n")
-target_include_directories(kvserver_http PRIVATE ${CMAKE_CURRENT_BINARY_DIR}/generated)
+include(${CMAKE_CURRENT_SOURCE_DIR}/ui/embed.cmake)
 
 libraft_precompile(kvserver_store)
 libraft_compile_quickly(kvserver_http)

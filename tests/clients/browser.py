@@ -6,16 +6,18 @@ import http.client
 import json
 import os
 import pathlib
-from typing import Any, Callable
+import time
+from typing import Any, Callable, Iterator
 
 from common import plain_environment
-from rig.checks import PATIENCE, expect, wait_for
+from rig.checks import PATIENCE, Wrong, expect, wait_for
 from rig.ports import HOST, take_ports
 from rig.process import Process
 
 ARGUMENTS = ["headless", "disable-gpu", "no-first-run", "disable-background-networking",
              "disable-component-update", "no-proxy-server", "window-size=1280,1000",
              f"host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE {HOST}"]
+ENTER, ESCAPE, RIGHT, DOWN = "\ue007", "\ue00c", "\ue014", "\ue015"  # WebDriver's codes of keys.
 
 
 class Browser:
@@ -30,7 +32,8 @@ class Browser:
         # The rig may choose any port, and root's Chromium has no sandbox.
         arguments = ARGUMENTS + ["explicitly-allowed-ports=10080"]
         options = {"goog:chromeOptions": {"args": arguments + ["no-sandbox"] * (os.geteuid() == 0)}}
-        session = self.ask("/session", capabilities={"alwaysMatch": options})
+        wanted = {**options, "acceptInsecureCerts": True}  # The rig signs its own certificates.
+        session = self.ask("/session", capabilities={"alwaysMatch": wanted})
         self.session = "/session/" + session["sessionId"]
 
     def close(self) -> None:
@@ -48,17 +51,70 @@ class Browser:
                         "return found?.checkVisibility() ? found.value || found.innerText : ''",
                         selector)
 
+    def has(self, selector: str) -> bool:
+        """Whether such an element can be seen."""
+        return self.run("return [...document.querySelectorAll(arguments[0])]"
+                        ".some((each) => each.checkVisibility())", selector)
+
     def click(self, selector: str) -> None:
-        self.act(selector, "click")
+        self.act(selector + ":not(:disabled, [aria-disabled])", "click")
+
+    def double_click(self, selector: str, pause_ms: int) -> None:
+        self.wait_for(selector + ":enabled")
+        element = self.run("const found = document.querySelector(arguments[0]);"
+                           "found.scrollIntoView(); return found", selector)
+        click = [{"type": "pointerDown", "button": 0}, {"type": "pointerUp", "button": 0}]
+        steps = [{"type": "pointerMove", "origin": element, "x": 0, "y": 0}, *click,
+                 {"type": "pause", "duration": pause_ms}, *click]
+        self.ask("/actions", actions=[{"type": "pointer", "id": "mouse", "actions": steps}])
 
     def type(self, selector: str, text: str) -> None:
         self.act(selector, "value", text=text)
+
+    def replace(self, selector: str, text: str) -> None:
+        self.type(selector, "\ue009a\ue000" + text)  # Ctrl-A selects the old text.
+
+    def press(self, key: str) -> None:
+        """The key goes to the element that has the focus."""
+        steps = [{"type": "keyDown", "value": key}, {"type": "keyUp", "value": key}]
+        self.ask("/actions", actions=[{"type": "key", "id": "keyboard", "actions": steps}])
+
+    @contextlib.contextmanager
+    def screen(self, width: int, height: int) -> Iterator[None]:
+        """A window cannot be as narrow as a phone, so the browser emulates the screen."""
+        self.ask("/goog/cdp/execute", cmd="Emulation.setDeviceMetricsOverride",
+                 params={"width": width, "height": height, "deviceScaleFactor": 1, "mobile": False})
+        try:
+            yield
+        finally:
+            self.ask("/goog/cdp/execute", cmd="Emulation.clearDeviceMetricsOverride", params={})
+
+    @contextlib.contextmanager
+    def other_tab(self) -> Iterator[None]:
+        """Puts the page into the background."""
+        page = self.send("GET", "/window")[1]
+        self.ask("/window", handle=self.ask("/window/new", type="tab")["handle"])
+        try:
+            yield
+        finally:
+            self.send("DELETE", "/window")
+            self.ask("/window", handle=page)
+
+    def wait_for(self, selector: str) -> None:
+        self.wait(lambda: self.has(selector), f"there is {selector}")
 
     def wait_text(self, selector: str, part: str) -> None:
         self.wait(lambda: part in self.text(selector), f"{selector} says {part}")
 
     def wait(self, condition: Callable[[], object], what: str) -> None:
-        wait_for([self.driver], condition, what, PATIENCE)
+        def holds() -> object:
+            time.sleep(0.05)  # Each look costs the browser processor time.
+            return condition()
+
+        try:
+            wait_for([self.driver], holds, what, PATIENCE)
+        except Wrong as error:
+            raise Wrong(f"{error}; the page says:\n{self.text('body'):.3000}") from None
 
     def act(self, selector: str, action: str, **body: object) -> None:
         """Waits until the element is there, and nothing covers it."""

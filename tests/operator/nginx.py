@@ -134,4 +134,5 @@ def main() -> int | str:
         return failed
 
 
-sys.exit(main())
+if __name__ == "__main__":
+    sys.exit(main())

@@ -86,11 +86,12 @@ std::string Browser::text(const std::string& selector) {
   return text.as_string().c_str();
 }
 
-void Browser::click(const std::string& selector) { act(selector, "/click", json::object()); }
+void Browser::click(const std::string& selector) {
+  act(selector + ":not(:disabled, [aria-disabled])", "/click", json::object());
+}
 
 void Browser::type(const std::string& selector, const std::string& text) {
-  act(selector, "/clear", json::object());
-  act(selector, "/value", {{"text", text}});
+  act(selector, "/value", {{"text", "\ue009a\ue000" + text}});  // Ctrl-A selects the old text.
 }
 
 void Browser::wait_text(const std::string& selector, const std::string& part) {

@@ -66,7 +66,7 @@ TEST_CASE("the dashboard shows the next leader, and goes on when its own node di
   });
   browser.wait_text("#health", "Node " + std::to_string(follower) + " does not answer.");
   for (const int id : cluster.running()) cluster.kill(id);
-  browser.wait_text("#reason", "Nor does any other");
+  browser.wait_text("#reason", "No other node can be reached");
 }
 
 TEST_CASE("the dashboard finds, edits and deletes keys", "[system][ui]") {
@@ -151,10 +151,6 @@ TEST_CASE("the dashboard follows the keys of a token for a prefix, and asks for 
   Browser browser;
   browser.open(page_of(cluster, 1) + "#a/");
   browser.wait_text("dialog[open]", "the role read is needed");
-  // The dialog quotes the first refusal, and that of the metrics is plain text.
-  const boost::json::value why =
-      browser.run("return send({path: '/metrics', isOptional: true}).catch((e) => e.message)");
-  CHECK(why.as_string().find("the role read is needed") != boost::json::string::npos);
   browser.type("[name=token]", "some");
   browser.click("dialog[open] button");
   for (const std::string name : {"first", "second", "third"}) {

@@ -1,0 +1,42 @@
+// Starts the page, follows its URL, and reads everything again after a gap in the updates.
+import {binary, shown} from './bytes.js';
+import {$, $field, fill, onRender, render} from './dom.js';
+import {drafts, openEditor} from './editor.js';
+import {watchForSurvivors} from './failover.js';
+import {refreshAll} from './feed.js';
+import {openList} from './list.js';
+import {node, obstacle} from './node.js';
+import {linkTo, place} from './place.js';
+
+function followUrl() {
+  const {prefix, key} = place();
+  if (prefix !== binary($field('find').value)) fill('find', shown(prefix));
+  openList(prefix);
+  const isOther = openEditor(key);
+  render();
+  if (isOther && key) $('name').focus();
+}
+
+window.onhashchange = followUrl;
+$('find').oninput = () => {
+  history.replaceState(null, '', linkTo(binary($field('find').value), place().key));
+  followUrl();
+};
+
+let isServed = true; // Whether the node could serve keys at the last render.
+onRender(() => {
+  const wasServed = isServed;
+  isServed = !obstacle();
+  if (isServed !== wasServed && !document.hidden) refreshAll();
+  $('explorer').hidden = !node.value?.status.member && !drafts.size;
+});
+
+document.onvisibilitychange = () => {
+  if (!document.hidden) refreshAll();
+  render();
+};
+
+followUrl();
+refreshAll();
+watchForSurvivors();
+setInterval(render, 1000); // Data also gets old while nothing happens.
