@@ -1,8 +1,9 @@
 """The client of kvserver and its recipes. pyproject.toml installs this folder as a package."""
 from .cache import (AsyncCache, AsyncWatch, Cache, CacheError, ConditionFailed, Entry, Event,
                     Listing, RequestFailed, Response, Result, Watch)
-from .recipes import Lock, LockLost, NearCache, is_allowed
+from .lock import AsyncLock, Lock, LockLost
+from .recipes import NearCache, is_allowed
 
-__all__ = ["AsyncCache", "AsyncWatch", "Cache", "CacheError", "ConditionFailed", "Entry", "Event",
-           "Listing", "Lock", "LockLost", "NearCache", "RequestFailed", "Response", "Result",
-           "Watch", "is_allowed"]
+__all__ = ["AsyncCache", "AsyncLock", "AsyncWatch", "Cache", "CacheError", "ConditionFailed",
+           "Entry", "Event", "Listing", "Lock", "LockLost", "NearCache", "RequestFailed",
+           "Response", "Result", "Watch", "is_allowed"]

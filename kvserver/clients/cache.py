@@ -11,6 +11,7 @@ import functools
 import http.client
 import inspect
 import io
+import ipaddress
 import json
 import math
 import os
@@ -38,6 +39,10 @@ _QUERY_KEYS_MAX = 127  # A query has up to 128 parameters, and one of them is th
 _QUERY_BYTES_MAX = 7000  # Proxies commonly refuse a request line above 8 KiB.
 _SHORT_BODY_MAX = 64 * 1024  # A larger body may need longer than a short attempt lasts.
 _SLOW_SECONDS = 60  # After a slow attempt, all attempts get the full timeout for this long.
+_NAME_IDLE_SECONDS = 1800  # The cluster forgets a client name after an hour.
+_IMPOSSIBLE_INDEX = 2**53 - 1  # No log reaches it, so a write with this `cas` changes nothing.
+_SHORT_PIN_SECONDS = 60  # Cluster version 4 has no pins, but protects keys for this long.
+_FILL_SECONDS = 30  # After this time, another caller of `fill_once` takes over.
 _X509_V_FLAG_PARTIAL_CHAIN = 0x80000  # The module ssl names it only from Python 3.10 on.
 _PLAIN_PATH = re.compile(r"[\w.~/:-]*", re.ASCII)  # Of these, `quote` changes only the colon.
 _UNRESERVED = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789_.~-"
@@ -47,7 +52,7 @@ _USUAL_REPLY = re.compile(rb"HTTP/1\.1 (20[014]|404|412) .*\n(?=Server: kvserver
 Key = Union[str, bytes]
 Value = Union[str, bytes, bytearray, memoryview, IO[str], IO[bytes], Iterator[bytes], List[bytes]]
 Seconds = Union[float, timedelta]
-Ttl = Union[float, timedelta, str]  # Seconds, or a duration such as "1h".
+Ttl = Union[float, timedelta, str]  # Seconds, or a duration such as "1h"; math.inf; or "keep".
 Path = Union[str, "os.PathLike[str]"]
 T = TypeVar("T")
 
@@ -113,6 +118,64 @@ class ConditionFailed(CacheError, ValueError):
     """A condition of a batch does not hold, or `incr` has found no number."""
 
 
+class _ForeignResponse(http.client.HTTPException):
+    """Another server has answered in place of a node."""
+
+
+class _Abandoned(BaseException):
+    """Ends a call whose caller has left. No caller sees it."""
+
+
+class _Caller:
+    """Tells the thread that runs a call that its caller no longer waits for the result."""
+
+    has_left = False
+    interrupt: Callable[[], object] | None = None  # Ends the thread's present wait.
+
+    def leave(self) -> None:
+        """Takes no lock, so a finalizer may call it."""
+        self.has_left = True
+        if interrupt := self.interrupt:
+            interrupt()
+
+    def run(self, work: Callable[[], T], waited: float = 0) -> T:
+        outer = _terms.set(_Terms(self, waited))
+        try:
+            return work()
+        finally:
+            _terms.reset(outer)
+
+    async def result_of(self, future: concurrent.futures.Future[T]) -> T:
+        """Leaves if the task is cancelled."""
+        try:
+            return await _result_of(future)
+        except BaseException:
+            self.leave()
+            raise
+
+
+class _Terms(NamedTuple):
+    """Applies to all requests of a call. `send` and its overrides have no parameters for it."""
+    caller: _Caller | None = None
+    waited: float = 0  # The seconds that the call has already spent in a queue.
+    patience: float | None = None  # A call with its own bypasses the queue and the breaker.
+    deadline: float = math.inf  # By time.monotonic. Even a running attempt ends then.
+
+
+_USUAL_TERMS = _Terms()
+_terms = contextvars.ContextVar("terms", default=_USUAL_TERMS)
+
+
+@contextlib.contextmanager
+def _under(**terms: Any) -> Iterator[None]:
+    """Changes some of the terms for the calls in the block."""
+    outer = _terms.set(_terms.get()._replace(**terms))
+    try:
+        yield
+    finally:
+        _terms.reset(outer)
+
+
 def as_bytes(value: Any) -> bytes:
     """Takes text, bytes, an open file or chunks of bytes, and raises TypeError for the rest."""
     if type(value) is bytes:
@@ -167,6 +230,23 @@ def _duration_text(seconds: float) -> str:
     """Rounds up, since a time to live of 0 means for ever."""
     milliseconds = math.ceil(round(seconds * 1000, 6)) or int(seconds > 0)
     return f"{milliseconds}ms" if milliseconds % 1000 else f"{milliseconds // 1000}s"
+
+
+def _checked_ttl(ttl: Ttl | None) -> Ttl | None:
+    """The server reads 0 as permanent, which a lifetime that has run out must never become."""
+    if ttl is None or ttl == "keep":
+        return ttl
+    if ttl == math.inf:
+        return 0
+    if not _seconds(ttl) > 0:
+        raise ValueError(f"a ttl must be a duration above zero, not {ttl!r}; pass math.inf for a "
+                         "permanent key, or delete the key")
+    return ttl
+
+
+def _check_fill_ttl(ttl: Ttl) -> None:
+    if _checked_ttl(ttl) == "keep":
+        raise ValueError("fill_once writes an absent key, which has no ttl to keep")
 
 
 def _for_server(value: object) -> object:
@@ -225,6 +305,45 @@ def _may_repeat(method: str, path: str, headers: Mapping[str, str], size: int) -
             and "if-match" not in map(str.lower, headers))
 
 
+def _take_headers(query: dict[str, object]) -> dict[str, str]:
+    """Takes those parameters out of the query that are sent as headers."""
+    headers = {}
+    if query.get("cas") == "*":  # Only the header can demand that the key exists.
+        headers["If-Match"] = str(query.pop("cas"))
+    # A server without pins ignores the header, and refuses the parameter.
+    pin = query.get("pin")
+    if pin is False or (pin is True and 0 < _seconds(query.get("ttl", 0)) <= _SHORT_PIN_SECONDS):
+        headers["X-KV-Pin"] = "true" if query.pop("pin") else "false"
+    return headers
+
+
+def _opening(path: str, body: bytes) -> tuple[str, str, bytes]:
+    """Returns the method, target and body of a write that changes nothing.
+
+    It has the key of the given write, so that a token for one prefix may send it.
+    """
+    if path != "batch":
+        return "DELETE", f"/v1/{path}?cas={_IMPOSSIBLE_INDEX}&timeout=", b""
+    key = {}
+    with contextlib.suppress(ValueError, LookupError, TypeError):  # The server explains these.
+        first = json.loads(body)[0]
+        key = {name: first[name] for name in ("key", "key_base64") if name in first}
+    operation = {"op": "delete", "cas": _IMPOSSIBLE_INDEX, **(key or {"key": "-"})}
+    return "POST", "/v1/batch?timeout=", json.dumps([operation]).encode()
+
+
+def _check_sender(response: http.client.HTTPResponse) -> None:
+    """Only a kvserver's response counts as a result. A proxy may still refuse a request."""
+    is_result = response.status < 300 or response.status in ANSWERS
+    if is_result and "X-Raft-Node" not in response.headers:
+        raise _ForeignResponse(f"the response with the status {response.status} is not from a "
+                               "kvserver, since it lacks the header X-Raft-Node")
+
+
+def _is_outage(error: BaseException | None) -> bool:
+    return isinstance(error, CacheError) and error.status in (0, 502, *RETRYABLE)
+
+
 def _failure(node: str, cause: Response | Exception, applied: str | None = None) -> CacheError:
     """The message is the server's error document, or else names the node and the cause."""
     if isinstance(cause, Response):
@@ -232,9 +351,11 @@ def _failure(node: str, cause: Response | Exception, applied: str | None = None)
     else:
         status, detail = 0, repr(cause)
     problem: dict[str, Any] = {}
-    with contextlib.suppress(ValueError, TypeError, KeyError):
+    with contextlib.suppress(ValueError, TypeError, KeyError, AttributeError):
         if json.loads(detail)["applied"]:
             problem = json.loads(detail)
+            if problem["detail"].startswith("unknown parameter pin"):
+                problem["detail"] += "; a pin of more than a minute needs cluster version 5"
     applied = str(applied or problem.get("applied", "no" if 400 <= status < 500 else "unknown"))
     message = f"{node}: {status or 'no answer'}: {detail} (applied: {applied})"
     if problem:
@@ -270,10 +391,18 @@ def _file_setting(argument: Path | None, variable: str) -> str:
     return str(pathlib.Path(path).absolute())
 
 
-@functools.lru_cache(maxsize=256)
-def _parse_url(node: str, scheme: str) -> SplitResult:
+def _is_loopback(host: str | None) -> bool:
     with contextlib.suppress(ValueError):
-        url = urlsplit((node if "://" in node else scheme + node).rstrip("/"))
+        return ipaddress.ip_address(host or "").is_loopback
+    return host == "localhost"
+
+
+@functools.lru_cache(maxsize=256)
+def _parse_url(node: str, has_tls_files: bool, has_token: bool) -> SplitResult:
+    with contextlib.suppress(ValueError):
+        url = urlsplit((node if "://" in node else "http://" + node).rstrip("/"))
+        if "://" not in node and (has_tls_files or (has_token and not _is_loopback(url.hostname))):
+            url = url._replace(scheme="https")
         if (url.scheme in ("http", "https") and url.hostname and url.port != 0
                 and not re.search("[@?#]", node)):
             return url
@@ -322,7 +451,8 @@ def _usual_reply(received: bytes, sock: socket.socket, method: str) -> Response 
         return None
     lines, value = received[start.end():end].decode("latin-1"), received[end + 4:]
     length, names = 0 if method == "HEAD" else int(start[2] or 0), lines.lower()
-    if len(value) > length or "\nconnection:" in names or "\ntransfer-encoding:" in names:
+    if (len(value) > length or "\nconnection:" in names or "\ntransfer-encoding:" in names
+            or "\nx-raft-node:" not in names):
         return None
     if len(value) < length:
         value = _Replay(value, sock).makefile("rb").read(length)
@@ -363,12 +493,18 @@ def _skip_interim(response: http.client.HTTPResponse) -> None:
         response.begin()
 
 
+def _interrupt(sock: socket.socket) -> None:
+    """Ends a read in another thread."""
+    with contextlib.suppress(OSError):
+        socket.socket.shutdown(sock, socket.SHUT_RDWR)  # It bypasses TLS.
+
+
 def _usual_head(method: str, url: SplitResult, target: str, length: int,
                 headers: Mapping[str, str]) -> bytes | None:
     """Returns None for a request that needs http.client's checks and conversions."""
     lines = f"Content-Length: {length}\r\n" if length or method != "GET" else ""
     for name, value in headers.items():
-        if (name not in ("Authorization", "Idempotency-Key") or type(value) is not str
+        if (name not in ("Authorization", "Idempotency-Key", "X-KV-Pin") or type(value) is not str
                 or not value.isprintable()):
             return None
         lines += f"{name}: {value}\r\n"
@@ -383,14 +519,30 @@ class _Limits(NamedTuple):
     timeout: float  # The server's deadline. It is shorter than ours, so that its error arrives.
     connecting: float  # The longest silence while the client connects,
     answering: float  # and afterwards.
+    deadline: float = math.inf
+
+    def before(self, deadline: float) -> _Limits:
+        """A node gets a third of the time left, so that a hung one does not use it all."""
+        share = max((deadline - time.monotonic()) / 3, 0.1)
+        return _Limits(min(self.timeout, 0.8 * share), min(self.connecting, share),
+                       min(self.answering, share), deadline)
 
     def open(self, connection: http.client.HTTPConnection) -> None:
         """Connects if need be."""
         if connection.sock is None:
-            connection.timeout, connection.response_class = self.connecting, _CheckedResponse
+            connection.timeout = self._bounded(self.connecting)
+            connection.response_class = _CheckedResponse
             connection.connect()
-        if connection.sock.gettimeout() != self.answering:
-            connection.sock.settimeout(self.answering)
+        seconds = self._bounded(self.answering)
+        if connection.sock and connection.sock.gettimeout() != seconds:
+            connection.sock.settimeout(seconds)
+
+    def _bounded(self, seconds: float) -> float:
+        if self.deadline == math.inf:
+            return seconds
+        if (left := self.deadline - time.monotonic()) <= 0:
+            raise TimeoutError("the call's deadline has passed")
+        return min(seconds, left)
 
 
 _USUAL_LIMITS = _Limits(2, 3, 3)
@@ -407,16 +559,23 @@ class _Call:
     fails_fast: bool = False  # The circuit breaker may end the call, or make it the probe.
     skips_pause: bool = False  # The call probes even if no probe is due.
     wait: float | None = None  # Of a long poll.
+    terms: _Terms = _USUAL_TERMS
+    has_name: bool = False  # All later attempts keep its Idempotency-Key.
+    is_renamed: bool = False  # The cluster had forgotten the name of an earlier attempt.
     applied: str = "no"
     reported: tuple[str, Response | Exception] | None = None
 
     def limits(self, patience_left: float, short: float | None) -> _Limits:
         silence = self.timeout + min(1, max(self.timeout / 2, patience_left))
         if short and self.may_shorten:
-            return _Limits(min(0.8, self.timeout), short / 2, short)
-        return _Limits(self.timeout, short / 2 if short else silence, silence + (self.wait or 0))
+            limits = _Limits(min(0.8, self.timeout), short / 2, short)
+        else:
+            limits = _Limits(self.timeout, short / 2 if short else silence,
+                             silence + (self.wait or 0))
+        return limits if self.terms.deadline == math.inf else limits.before(self.terms.deadline)
 
-    def record(self, node: str, outcome: Response | Exception, is_sent: bool) -> CacheError:
+    def record(self, session: _Session, outcome: Response | Exception) -> CacheError:
+        node, is_sent = session.node, not (session.is_connecting or session.is_opening)
         failure = _failure(node, outcome)
         if self.is_write and is_sent and failure.applied != "no":
             self.applied = "yes" if "yes" in (self.applied, failure.applied) else "unknown"
@@ -480,8 +639,23 @@ class _Session:
         self.node = ""  # Where the last attempt went.
         self.limits = _USUAL_LIMITS  # Of the present attempt.
         self.is_connecting = False  # While true, the present attempt has sent nothing.
+        self.is_opening = False  # While true, it has sent only the opening of a name.
         self.may_be_stale = False  # The attempt reuses a connection, and has no answer yet.
-        self.name, self.sequence, self.name_expires = "", 0, 0.0
+        self.caller: _Caller | None = None  # Of the present call.
+        self.name, self.sequence, self.name_expires = "", 0, -math.inf
+
+    def next_idempotency_key(self) -> str:
+        self.name_expires = time.monotonic() + _NAME_IDLE_SECONDS
+        self.sequence += 1
+        return f"{self.name}:{self.sequence}"
+
+    def end_if_abandoned(self) -> None:
+        if self.caller and self.caller.has_left:
+            raise _Abandoned
+
+    def interrupt(self) -> None:
+        if (connection := self.connection) and (sock := connection.sock):
+            _interrupt(sock)
 
     def disconnect(self) -> None:
         if self.connection:
@@ -506,9 +680,11 @@ _session_in_use = contextvars.ContextVar("session_in_use", default=None)
 class _Turn:
     """Lends a session to a `with` block. A bounded call first waits for one of _CALLS_MAX slots."""
 
-    def __init__(self, pool: _Pool, is_bounded: bool) -> None:
-        self.pool, self.thread = pool, threading.get_ident()
-        self.is_queued = is_bounded and not pool.in_use()
+    def __init__(self, pool: _Pool, call: _Call, is_bounded: bool) -> None:
+        self.pool, self.call, self.thread = pool, call, threading.get_ident()
+        is_nested = pool.in_use()  # A signal handler calls during a call, but not on its terms.
+        terms = call.terms = _USUAL_TERMS if is_nested else _terms.get()
+        self.is_queued = is_bounded and not is_nested and terms.patience is None
 
     def __enter__(self) -> tuple[_Session, float]:
         try:
@@ -521,11 +697,20 @@ class _Turn:
         except IndexError:
             self.session = _Session(self.pool)
         self.outer = _session_in_use.set(self.session)
-        return self.session, waited
+        terms = self.call.terms
+        self.session.caller = terms.caller
+        # A write runs on, since its caller may have to undo it. A lock's call needs no undoing.
+        if terms.caller and (self.call.wait is not None or terms.deadline < math.inf):
+            terms.caller.interrupt = self.session.interrupt
+        return self.session, waited + terms.waited
 
     def __exit__(self, *error: object) -> None:
         _session_in_use.reset(self.outer)
-        self.session.limits = _USUAL_LIMITS
+        if caller := self.session.caller:
+            caller.interrupt = None
+            if caller.has_left:
+                self.session.disconnect()  # A late interruption must not hit the next call.
+        self.session.limits, self.session.caller = _USUAL_LIMITS, None
         self.pool.idle.append(self.session)
         if self.is_queued:
             self._leave_queue()
@@ -564,6 +749,7 @@ class _Pool:
         self.turns_lock = threading.RLock()  # A signal handler may call during a call.
         self.slow_until = -math.inf  # Until this time, all attempts get the full timeout.
         self.breaker = _Breaker()
+        self.watches: weakref.WeakValueDictionary[int, Watch] = weakref.WeakValueDictionary()
 
     def in_use(self) -> _Session | None:
         session = _session_in_use.get()
@@ -578,6 +764,9 @@ class _Pool:
         return last[0]
 
     def close(self) -> None:
+        for reference in self.watches.valuerefs():
+            if watch := reference():
+                watch.close()
         with contextlib.suppress(IndexError):
             while True:
                 self.idle.pop().disconnect()
@@ -624,7 +813,7 @@ class Cache:
         return {**vars(self), "_context": None, "_pools": {}, "_file_token": ""}
 
     def close(self) -> None:
-        """Closes the connections that no call is using. A later call connects again."""
+        """Ends the watches, and closes the idle connections. A later call connects again."""
         self._pool().close()
 
     def get(self, key: Key) -> bytes | None:
@@ -652,15 +841,18 @@ class Cache:
             return None
         return Entry(_key_text(key), response.value, _change_index(response))
 
-    def set(self, key: Key, value: Value, ttl: Ttl | None = None) -> None:
-        self._check(self.send("PUT", "kv/" + _key_text(key), value, ttl=ttl))
+    def set(self, key: Key, value: Value, ttl: Ttl | None = None, *,
+            pin: bool | None = None) -> None:
+        """A key with `pin` expires, but is never evicted."""
+        self._check(self.send("PUT", "kv/" + _key_text(key), value, ttl=_checked_ttl(ttl), pin=pin))
 
-    def compare_and_swap(self, key: Key, value: Value, index: int,
-                         ttl: Ttl | None = None) -> int | None:
+    def compare_and_swap(self, key: Key, value: Value, index: int, ttl: Ttl | None = None, *,
+                         pin: bool | None = None) -> int | None:
         """Writes if the key last changed at `index` (0: is absent). Returns its new index."""
         if type(index) is not int:
             raise TypeError("the index must be that of an Entry, or 0 for an absent key")
-        response = self.send("PUT", "kv/" + _key_text(key), value, cas=index, ttl=ttl)
+        response = self.send("PUT", "kv/" + _key_text(key), value, cas=index, ttl=_checked_ttl(ttl),
+                             pin=pin)
         return None if response.status == 412 else _change_index(self._check(response))
 
     def delete(self, key: Key) -> None:
@@ -692,14 +884,17 @@ class Cache:
             raise
         return deleted
 
-    def incr(self, key: Key, by: int = 1, ttl: Ttl | None = None) -> int:
-        response = self.send("POST", "kv/" + _key_text(key), op="incr", by=by, ttl=ttl)
+    def incr(self, key: Key, by: int = 1, ttl: Ttl | None = None, *,
+             pin: bool | None = None) -> int:
+        response = self.send("POST", "kv/" + _key_text(key), op="incr", by=by,
+                             ttl=_checked_ttl(ttl), pin=pin)
         return int(self._check(response).value)
 
-    def touch(self, key: Key, ttl: Ttl) -> bool:
+    def touch(self, key: Key, ttl: Ttl, *, pin: bool | None = None) -> bool:
         """Sets a new time to live, and returns whether the key exists."""
-        response = self.send("POST", "kv/" + _key_text(key), op="touch", ttl=ttl)
-        return response.status != 404  # After a 410 it is applied, and only the value is gone.
+        response = self.send("POST", "kv/" + _key_text(key), op="touch", ttl=_checked_ttl(ttl),
+                             pin=pin)
+        return response.status not in (404, 412)  # After a 410 only the value is gone.
 
     def list(self, prefix: Key = "", *, keys_only: bool = False) -> Listing:
         """Reads all keys with the prefix, in byte order. Each page is one consistent state."""
@@ -707,11 +902,14 @@ class Cache:
         return Listing([entry for page in pages for entry in page], pages[0].index)
 
     def batch(self, operations: Iterable[Mapping[str, Any]]) -> List[Result]:
-        """Applies all operations or none. Each has `op`, `key`, and `value`, `by`, `ttl`, `cas`."""
-        encoded: List[dict[str, Any]]
-        encoded = [{name: _for_server(field) for name, field in dict(operation).items()}
-                   for operation in operations]
+        """Applies all operations or none.
+
+        Each has `op` and `key`, and may have `value`, `by`, `ttl`, `cas` and `pin`.
+        """
+        encoded: List[dict[str, Any]] = [dict(operation) for operation in operations]
         for operation in encoded:
+            if "ttl" in operation:
+                operation["ttl"] = _for_server(_checked_ttl(operation["ttl"]))
             for name, convert in (("key", _key_bytes), ("value", as_bytes)):
                 if name in operation:
                     content = convert(operation.pop(name))
@@ -729,12 +927,13 @@ class Cache:
         """Returns the key's value. If it has none, one caller computes it while the others wait."""
         key = _key_text(key)
         lock = "fill/" + key
+        _check_fill_ttl(ttl)
         while True:
             response = self.send("GET", "kv/" + key)
             if response.status == 200:
                 return response.value
             try:
-                response = self.send("PUT", "kv/" + lock, "1", cas=0, ttl=30)
+                response = self.send("PUT", "kv/" + lock, "1", cas=0, ttl=_FILL_SECONDS, pin=True)
             except RequestFailed as error:
                 if error.status != 403 or lock == key + ".fill-lock":
                     raise
@@ -743,7 +942,7 @@ class Cache:
             if response.status != 412:
                 break
             # Another client computes the value, and releases the lock also if that fails.
-            self.send("GET", "kv/" + lock, index=response.headers["X-Raft-Index"], wait="2s")
+            self._await_release(lock, response, 2)
         taken_at = _change_index(self._check(response))
         try:
             value = self.get(key)  # The previous holder of the lock may have just set it.
@@ -751,7 +950,7 @@ class Cache:
                 value = self._set_if_absent(key, as_bytes(compute()), ttl)
             return value
         finally:
-            with contextlib.suppress(CacheError):  # The lock then expires.
+            with _under(caller=None), contextlib.suppress(CacheError):  # The lock then expires.
                 self.send("DELETE", "kv/" + lock, cas=taken_at)
 
     def send(self, method: str, path: str, body: Value = b"", **parameters: object) -> Response:
@@ -759,48 +958,39 @@ class Cache:
         content, headers = as_bytes(body), self._request_headers()
         query = parameters and {name: _for_server(each) for name, each in parameters.items()
                                 if each is not None}
-        if query.get("cas") == "*":  # Only the header can demand that the key exists.
-            headers["If-Match"] = str(query.pop("cas"))
+        all_headers = {**headers, **_take_headers(query)} if query else headers.copy()
         is_data = path.startswith("kv/") or path in ("kv", "batch")
         needs_timeout = is_data and not query.get("timeout")
         if needs_timeout:
             query.pop("timeout", None)
-        call = self._plan(method, path, query, headers, len(content))
+        call = self._plan(method, path, query, all_headers, len(content))
         path = path.replace(":", "%3A") if _PLAIN_PATH.fullmatch(path) else quote(_key_bytes(path))
         target = f"/v1/{path}?{_query_text(query) if query else ''}"
         if needs_timeout:
             target += "&timeout=" if query else "timeout="
-        is_named = call.is_write and call.may_repeat
+        is_named = call.is_write and is_data and path != "kv"
 
         def attempt() -> Response:
+            if is_named and not call.has_name:
+                if refusal := self._open_name(session, path, content, headers):
+                    return refusal
+                all_headers["Idempotency-Key"], call.has_name = session.next_idempotency_key(), True
             timeout = _duration_text(session.limits.timeout) if needs_timeout else ""
-            response = self.attempt(method, target + timeout, content, headers)
-            if (response.status == 409 and is_named and call.applied == "no"
-                    and session.sequence > 1 and _failure("", response).code == "session_expired"):
-                session.name_expires = 0  # The cluster does not know the name.
-                headers["Idempotency-Key"] = self.next_idempotency_key()
-                return self.attempt(method, target + timeout, content, headers)
+            response = self.attempt(method, target + timeout, content, all_headers)
+            if response.status == 409 and _failure("", response).code == "session_expired":
+                session.name_expires = -math.inf  # The cluster has forgotten the name.
+                if call.applied == "no" and not call.is_renamed:
+                    call.has_name, call.is_renamed = False, True
+                    return attempt()
             return response
 
-        with _Turn(self._pool(), is_bounded=call.wait is None) as (session, waited):
-            call.patience = self._patience_after(waited)
-            if is_named:
-                headers["Idempotency-Key"] = self.next_idempotency_key()
-            try:
-                response = self._retry(session, call, attempt)
-                if response.status == 404 and is_data and b"no such route" in response.value:
-                    raise _failure(session.node, response)  # The node's URL has a wrong path.
-                return response
-            except CacheError as error:
-                if is_named and (error.status, error.applied) == (403, "no"):
-                    session.sequence -= 1  # The cluster has not seen this number.
-                elif is_named and error.status < 500 and session.sequence == 1:
-                    session.name_expires = 0  # The cluster would refuse number 2 of this name.
-                raise
-            except BaseException:
-                session.disconnect()  # The answer may still arrive.
-                session.name_expires = 0
-                raise
+        with _Turn(self._pool(), call, is_bounded=call.wait is None) as (session, waited):
+            own_patience = call.terms.patience
+            call.patience = self._patience_after(waited) if own_patience is None else own_patience
+            response = self._retry(session, call, attempt)
+            if response.status == 404 and is_data and b"no such route" in response.value:
+                raise _failure(session.node, response)  # The node's URL has a wrong path.
+            return response
 
     def attempt(self, method: str, target: str, body: bytes, headers: dict[str, str]) -> Response:
         session = self._pool().current()
@@ -809,11 +999,12 @@ class Cache:
         session.disconnect_if_closed()
         connection = session.connection = session.connection or self.connect(node)
         session.may_be_stale = connection.sock is not None
-        session.limits.open(connection)
-        session.is_connecting = False
         url = self._url(node)
         head = _usual_head(method, url, target, len(body), headers)
         try:
+            session.limits.open(connection)
+            session.end_if_abandoned()
+            session.is_connecting = False
             if head:
                 connection.sock.sendall(head + body)
                 received = connection.sock.recv(io.DEFAULT_BUFFER_SIZE)
@@ -830,6 +1021,7 @@ class Cache:
                     response.begin()
                 session.may_be_stale = False
                 _skip_interim(response)
+                _check_sender(response)
                 value = response.read()
         except BaseException:
             connection.close()  # The next request must not get the rest of this reply.
@@ -844,20 +1036,37 @@ class Cache:
             return http.client.HTTPSConnection(url.netloc, context=self._tls())
         return http.client.HTTPConnection(url.netloc)
 
-    def next_idempotency_key(self) -> str:
-        """Reuses a client name until it is idle for a minute, since each costs server memory."""
-        session = self._pool().current()
-        if time.monotonic() >= session.name_expires:
-            session.name, session.sequence = uuid.uuid4().hex, 0
-        session.name_expires = time.monotonic() + 60
-        session.sequence += 1
-        return f"{session.name}:{session.sequence}"
+    def _open_name(self, session: _Session, path: str, body: bytes,
+                   headers: Mapping[str, str]) -> Response | None:
+        """Gives the session a name that the cluster knows, or returns the refusal.
 
-    def use_next_node(self) -> None:
-        session = self._pool().current()
-        self._leave(session.node or self.nodes[0])
-        session.disconnect()
-        session.node, session.name_expires = "", 0  # The next write takes a new name.
+        The cluster executes number 1 of any unknown name, so a late attempt with that number could
+        run twice. Number 1 therefore changes nothing, and each attempt of it has a new name.
+        """
+        if time.monotonic() < session.name_expires:
+            return None
+        name, (method, target, content) = uuid.uuid4().hex, _opening(path, body)
+        session.is_opening = True
+        response = self.attempt(method, target + _duration_text(session.limits.timeout), content,
+                                {**headers, "Idempotency-Key": name + ":1"})
+        if response.status >= 300 and response.status != 412:
+            return response
+        session.name, session.sequence, session.is_opening = name, 1, False
+        return None
+
+    def _await_release(self, lock: str, refusal: Response, seconds: float) -> None:
+        """Waits up to `seconds` for a change of the lock that has caused the refusal."""
+        path, ends = "kv/" + lock, time.monotonic() + seconds
+        with _under(patience=0), contextlib.suppress(RequestFailed):
+            index = refusal.headers["X-Raft-Index"]
+            self.send("GET", path, index=index, wait=_duration_text(seconds))
+            return
+        # The node's watches may be used up. The caller's next write reports any lasting failure.
+        while (left := ends - time.monotonic()) > 0:
+            time.sleep(min(0.1, left))
+            with _under(patience=0), contextlib.suppress(RequestFailed):
+                if self.send("HEAD", path).status == 404:
+                    return
 
     def _leave(self, node: str) -> None:
         nodes = self.nodes
@@ -893,10 +1102,9 @@ class Cache:
             # The override may change the key or the value, and takes no condition.
             if (newer := self.get(key)) is None:
                 self.set(key, value, ttl)
-        elif (response := self.send("PUT", "kv/" + key, value, cas=0, ttl=ttl)).status == 412:
+        elif Cache.compare_and_swap(self, key, value, 0, ttl, pin=False) is None:
             newer = self.get(key)
         else:
-            self._check(response)
             return value
         return value if newer is None else newer
 
@@ -932,13 +1140,17 @@ class Cache:
         if not self.nodes:
             raise ValueError("no node is known: pass their URLs, or set KV_URLS")
         pool, breaker, begun = session.pool, session.pool.breaker, time.monotonic()
-        first_begun, deadline = begun, begun + call.patience + (call.wait or 0)
+        first_begun = begun
+        deadline = begun + (call.patience and call.patience + (call.wait or 0))
         short = min(1, 1.5 * self._attempt_timeout)
         is_short = len(self.nodes) > 1 and call.patience > short and begun > pool.slow_until
         answers_before, untrusted, probe = breaker.answers, set(), None
+        has_breaker = call.terms.patience is None
+        fails_fast = call.fails_fast and has_breaker
         try:
             while True:
-                outage = call.fails_fast and not probe and breaker.outage_at(begun, self.patience)
+                session.end_if_abandoned()
+                outage = fails_fast and not probe and breaker.outage_at(begun, self.patience)
                 if outage:
                     if begun < outage.probe_at and not call.skips_pause:
                         time.sleep(0)  # Under gevent, a caller's retry loop must let the probe run.
@@ -948,7 +1160,8 @@ class Cache:
                 node = probe.untried.pop(0) if probe else self.nodes[0]
                 if session.node not in ("", node):
                     session.disconnect()
-                session.node, session.is_connecting, session.may_be_stale = node, False, False
+                session.node = node
+                session.is_connecting = session.is_opening = session.may_be_stale = False
                 session.limits = call.limits(deadline - begun, short if is_short else None)
                 outcome = self._outcome_of(attempt, session, call)
                 now = time.monotonic()
@@ -958,24 +1171,29 @@ class Cache:
                                                       or outcome.status in ANSWERS):
                     breaker.close()
                     return outcome
-                failure = call.record(node, outcome, is_sent=not session.is_connecting)
+                session.end_if_abandoned()  # An interrupted attempt is no failure of the node.
+                failure = call.record(session, outcome)
                 if not 400 <= failure.status < 500 and failure.code != "memory_full":
-                    self.use_next_node()  # After a refusal, any other node would answer the same.
-                if failure.status not in (0, 502, *RETRYABLE):
+                    self._leave(node)  # After a refusal, any other node would answer the same.
+                    session.disconnect()
+                if not _is_outage(failure):
                     breaker.close()
                     raise call.failure()
                 if isinstance(outcome, ssl.SSLCertVerificationError):
                     untrusted.add(node)
                 is_over = now > deadline and (probe or not is_short)
                 if is_over or (probe and not probe.untried) or untrusted.issuperset(self.nodes):
-                    breaker.open(call.failure(), answers_before, now, self.patience)
+                    if has_breaker:
+                        breaker.open(call.failure(), answers_before, now, self.patience)
                     raise call.failure()
                 if not (call.may_repeat or call.applied == "no"):
                     raise call.failure()
                 if not probe:
                     is_short = False
-                    time.sleep(0.05 if now < first_begun + 10 else 0.5)
-                begun = time.monotonic()
+                    pause = 0.05 if now < first_begun + 10 else 0.5
+                    time.sleep(max(0, min(pause, call.terms.deadline - now)))
+                if (begun := time.monotonic()) >= call.terms.deadline:
+                    raise call.failure()
         finally:
             if probe:
                 probe.end(time.monotonic(), self.patience)
@@ -990,7 +1208,8 @@ class Cache:
                 if not (session.may_be_stale and call.may_repeat):
                     raise
                 # The node may have closed the idle connection just as the request was sent.
-                call.record(session.node, error, is_sent=True)
+                session.end_if_abandoned()
+                call.record(session, error)
                 session.disconnect()
                 return attempt()
         except (OSError, http.client.HTTPException) as error:
@@ -1010,7 +1229,9 @@ class Cache:
         return self._pools[pid]
 
     def _url(self, node: str) -> SplitResult:
-        return _parse_url(node, "https://" if self._ca or self._cert else "http://")
+        has_token = (self._token or self._token_file
+                     or (self.headers and "authorization" in map(str.lower, self.headers)))
+        return _parse_url(node, bool(self._ca or self._cert), bool(has_token))
 
     def _tls(self) -> ssl.SSLContext:
         # gevent replaces the class, and a context from before its patch no longer works.
@@ -1071,6 +1292,7 @@ class _Stream:
             self.socket = self.connection.sock
             self.lines = self.connection.getresponse()
             _skip_interim(self.lines)
+            _check_sender(self.lines)
             refusal = b"" if self.lines.status == 200 else self.lines.read()
         except BaseException:
             if hasattr(self, "lines"):
@@ -1093,8 +1315,7 @@ class _Stream:
     def interrupt(self) -> None:
         """Ends a `read` in another thread."""
         if self.pid == os.getpid():
-            with contextlib.suppress(OSError):
-                socket.socket.shutdown(self.socket, socket.SHUT_RDWR)  # It bypasses TLS.
+            _interrupt(self.socket)
 
     def close(self) -> None:
         if self.pid == os.getpid():  # In a child, the reader's lock may be held for ever.
@@ -1110,6 +1331,7 @@ class Watch:
         self._ready: collections.deque[Event] = collections.deque()
         self._stream: _Stream | None = None
         self._is_closed, self._is_reading, self._has_gap = False, False, False
+        cache._pool().watches[id(self)] = self
         self._open(cache.patience)
 
     def __enter__(self) -> Watch:
@@ -1156,15 +1378,20 @@ class Watch:
     def _open(self, patience: float) -> None:
         def attempt() -> Response:
             if self._is_closed:
-                raise StopIteration
+                raise _Abandoned
             stream = _Stream(cache, session.node, self._prefix, self._start, self._keys_only,
                              session.limits)
             self._stream = stream if stream.response.status == 200 else None
             return stream.response
 
-        cache = self._cache
-        with _Turn(cache._pool(), is_bounded=False) as (session, _):
-            response = cache._retry(session, _Call(cache._attempt_timeout, patience), attempt)
+        cache, call = self._cache, _Call(self._cache._attempt_timeout, patience)
+        try:
+            with _Turn(cache._pool(), call, is_bounded=False) as (session, _):
+                response = cache._retry(session, call, attempt)
+        except _Abandoned:
+            self._is_closed = True
+        if self._is_closed:
+            return self._disconnect()
         if response.status == 410 and self._start is not None:
             self._start, self._has_gap = None, True
             return self._open(patience)
@@ -1211,6 +1438,12 @@ async def _result_of(future: concurrent.futures.Future[T]) -> T:
     return await asyncio.wrap_future(future)
 
 
+async def _run_apart(work: Callable[[], T], caller: _Caller | None = None, waited: float = 0) -> T:
+    """Runs a call on a thread of its own, which ends the call if the task is cancelled."""
+    task = caller or _Caller()
+    return await task.result_of(_in_own_thread(lambda: task.run(work, waited)))
+
+
 @dataclass
 class _Fill:
     """What the tasks that miss one key share: their queue, and the last result."""
@@ -1225,13 +1458,15 @@ class _Read(NamedTuple):
     future: Any  # Of asyncio. Its result is [value], or [] if the caller must read the key alone.
 
 
-def _cancel_with_last_read(request: concurrent.futures.Future[Any], reads: List[_Read]) -> None:
+def _cancel_with_last_read(request: concurrent.futures.Future[Any], caller: _Caller,
+                           reads: List[_Read]) -> None:
     """Watches one read at a time, since a callback for each would slow down all reads."""
     wanted = next((read for read in reads if not read.future.done()), None)
     if wanted is None:
         request.cancel()
+        caller.leave()
     else:
-        wanted.future.add_done_callback(lambda _: _cancel_with_last_read(request, reads))
+        wanted.future.add_done_callback(lambda _: _cancel_with_last_read(request, caller, reads))
 
 
 def _settle_reads(reads: Sequence[_Read], request: Any = None) -> None:
@@ -1239,8 +1474,7 @@ def _settle_reads(reads: Sequence[_Read], request: Any = None) -> None:
     if request and request.cancelled():
         request = None
     error = request and request.exception()
-    # Any other error may be due to one key, which must not fail the other reads.
-    is_outage = isinstance(error, CacheError) and error.status in (0, 502, *RETRYABLE)
+    is_outage = _is_outage(error)  # Any other error may be due to one key alone.
     values = request.result() if request and not error else []
     for at, (_, future) in enumerate(reads):
         if future.cancelled():
@@ -1265,7 +1499,7 @@ class _Workers:
 class AsyncCache:
     """A Cache for asyncio, with the same settings and calls. They run on threads of its own.
 
-    A cancelled call is not sent if it still waits for a thread, and otherwise runs to its end.
+    A cancelled call begins no further attempt.
     """
 
     def __init__(self, *nodes: str | Sequence[str], batch_reads: bool = False,
@@ -1298,12 +1532,13 @@ class AsyncCache:
     async def entry(self, key: Key) -> Entry | None:
         return await self._run(lambda: self.cache.entry(key))
 
-    async def set(self, key: Key, value: Value, ttl: Ttl | None = None) -> None:
-        await self._run(lambda: self.cache.set(key, value, ttl))
+    async def set(self, key: Key, value: Value, ttl: Ttl | None = None, *,
+                  pin: bool | None = None) -> None:
+        await self._run(lambda: self.cache.set(key, value, ttl, pin=pin))
 
-    async def compare_and_swap(self, key: Key, value: Value, index: int,
-                               ttl: Ttl | None = None) -> int | None:
-        return await self._run(lambda: self.cache.compare_and_swap(key, value, index, ttl))
+    async def compare_and_swap(self, key: Key, value: Value, index: int, ttl: Ttl | None = None, *,
+                               pin: bool | None = None) -> int | None:
+        return await self._run(lambda: self.cache.compare_and_swap(key, value, index, ttl, pin=pin))
 
     async def delete(self, key: Key) -> None:
         await self._run(lambda: self.cache.delete(key))
@@ -1314,11 +1549,12 @@ class AsyncCache:
     async def delete_prefix(self, prefix: Key) -> int:
         return await self._run(lambda: self.cache.delete_prefix(prefix))
 
-    async def incr(self, key: Key, by: int = 1, ttl: Ttl | None = None) -> int:
-        return await self._run(lambda: self.cache.incr(key, by, ttl))
+    async def incr(self, key: Key, by: int = 1, ttl: Ttl | None = None, *,
+                   pin: bool | None = None) -> int:
+        return await self._run(lambda: self.cache.incr(key, by, ttl, pin=pin))
 
-    async def touch(self, key: Key, ttl: Ttl) -> bool:
-        return await self._run(lambda: self.cache.touch(key, ttl))
+    async def touch(self, key: Key, ttl: Ttl, *, pin: bool | None = None) -> bool:
+        return await self._run(lambda: self.cache.touch(key, ttl, pin=pin))
 
     async def list(self, prefix: Key = "", *, keys_only: bool = False) -> Listing:
         return await self._run(lambda: self.cache.list(prefix, keys_only=keys_only))
@@ -1334,33 +1570,44 @@ class AsyncCache:
                         ttl: Ttl = 300) -> bytes:
         """Calls `compute` on a thread. If it returns an awaitable, the caller's loop awaits it."""
         import asyncio
-        loop, made = asyncio.get_running_loop(), time.monotonic()
+        loop, made, caller = asyncio.get_running_loop(), time.monotonic(), _Caller()
 
         async def awaited(result: Awaitable[Value]) -> Value:
             return await result
 
         def computed() -> Value:
-            result = compute()
-            if inspect.isawaitable(result):
-                return asyncio.run_coroutine_threadsafe(awaited(result), loop).result()
-            return cast(Value, result)
+            with _under(caller=None, waited=0):  # The computation's own calls run to their end.
+                result = compute()
+                if not inspect.isawaitable(result):
+                    return cast(Value, result)
+                task = asyncio.run_coroutine_threadsafe(awaited(result), loop)
+            caller.interrupt = task.cancel
+            if caller.has_left:
+                task.cancel()
+            return task.result()
 
+        _check_fill_ttl(ttl)
         if (value := await self.get(key)) is not None:
             return value
         # The tasks that miss one key take turns, so that they need one thread and one long poll.
         fill = self._workers().fills.setdefault((loop, _key_bytes(key)), _Fill(asyncio.Lock()))
-        async with fill.lock:
+        await fill.lock.acquire()
+        turn = contextlib.ExitStack()
+        turn.callback(fill.lock.release)
+        try:
             if fill.begun <= made:  # The value may have been deleted before this call was made.
-                self.cache._patience_after((begun := time.monotonic()) - made)
-                filling = _in_own_thread(lambda: self.cache.fill_once(key, computed, ttl))
-                fill.value, fill.begun = await _result_of(filling), begun
+                turn.callback(loop.call_later(_FILL_SECONDS, turn.close).cancel)
+                begun, work = time.monotonic(), lambda: self.cache.fill_once(key, computed, ttl)
+                fill.value, fill.begun = await _run_apart(work, caller, begun - made), begun
             return fill.value
+        finally:
+            turn.close()
 
     async def send(self, method: str, path: str, body: Value = b"",
                    **parameters: object) -> Response:
         request = functools.partial(self.cache.send, method, path, body, **parameters)
         if parameters.get("index") is not None:
-            return await _result_of(_in_own_thread(request))
+            return await _run_apart(request)
         return await self._run(request)
 
     def _may_share(self) -> bool:
@@ -1389,24 +1636,24 @@ class AsyncCache:
                 settle()
                 continue
             try:
-                request = self._submit(functools.partial(self.cache._get_part, keys))
+                caller = _Caller()
+                request = self._submit(functools.partial(self.cache._get_part, keys), caller)
             except RuntimeError:  # No thread can start. Raised here, it would reach no caller.
                 settle()
             else:
                 asyncio.wrap_future(request).add_done_callback(settle)
-                _cancel_with_last_read(request, part)
+                _cancel_with_last_read(request, caller, part)
 
     async def _run(self, call: Callable[[], T]) -> T:
-        return await _result_of(self._submit(call))
+        caller = _Caller()
+        return await caller.result_of(self._submit(call, caller))
 
-    def _submit(self, call: Callable[[], T]) -> concurrent.futures.Future[T]:
+    def _submit(self, call: Callable[[], T], caller: _Caller) -> concurrent.futures.Future[T]:
         workers, made = self._workers(), time.monotonic()
         must_wait = len(workers.calls) >= _CALLS_MAX
 
         def run() -> T:
-            if must_wait:
-                self.cache._patience_after(time.monotonic() - made)
-            return call()
+            return caller.run(call, time.monotonic() - made if must_wait else 0)
 
         future = workers.threads.submit(run)
         workers.calls.add(future)
@@ -1423,9 +1670,12 @@ class AsyncWatch:
     """An asynchronous iterator of events. It begins when it is awaited, entered or iterated."""
 
     def __init__(self, begin: Callable[[], Watch]) -> None:
-        self._begin, self._is_closed = begin, False
+        self._begin, self._caller = begin, _Caller()
         self._watch: concurrent.futures.Future[Watch] | None = None
         self._next: concurrent.futures.Future[Event | None] | None = None
+
+    def __del__(self) -> None:
+        self._caller.leave()  # The thread that waits for an event would keep the watch open.
 
     def __await__(self) -> Generator[Any, None, AsyncWatch]:
         return self.__aenter__().__await__()
@@ -1442,7 +1692,7 @@ class AsyncWatch:
 
     async def __anext__(self) -> Event:
         """After a cancellation, a further call gets the event that this one was waiting for."""
-        if self._is_closed:
+        if self._caller.has_left:
             raise StopAsyncIteration
         watch = await self._begun()
         self._next = self._next or _in_own_thread(lambda: next(watch, None))
@@ -1457,14 +1707,21 @@ class AsyncWatch:
         return event
 
     async def close(self) -> None:
-        def close_if_begun(watch: concurrent.futures.Future[Watch]) -> None:
-            if not watch.exception():
-                watch.result().close()
-
-        self._is_closed = True
-        if self._watch:
-            self._watch.add_done_callback(close_if_begun)
+        self._caller.leave()
 
     async def _begun(self) -> Watch:
-        self._watch = self._watch or _in_own_thread(self._begin)
-        return await _result_of(self._watch)
+        begin, caller = self._begin, self._caller  # The thread must not keep `self` alive.
+
+        def begun() -> Watch:
+            watch = caller.run(begin)
+            caller.interrupt = watch.close
+            if caller.has_left:
+                watch.close()
+            return watch
+
+        self._watch = self._watch or _in_own_thread(begun)
+        try:
+            return await _result_of(self._watch)
+        except Exception:
+            self._watch = None
+            raise

@@ -15,6 +15,14 @@ raft_register(clients.batching
   COMMAND ${python} -B ${CMAKE_CURRENT_SOURCE_DIR}/batching.py $<TARGET_FILE:kvserver>)
 raft_register(clients.properties
   COMMAND ${python} -B ${CMAKE_CURRENT_SOURCE_DIR}/properties.py $<TARGET_FILE:kvserver>)
+raft_register(clients.locks
+  COMMAND ${python} -B ${CMAKE_CURRENT_SOURCE_DIR}/locks.py $<TARGET_FILE:kvserver>)
+raft_register(clients.leases
+  COMMAND ${python} -B ${CMAKE_CURRENT_SOURCE_DIR}/leases.py $<TARGET_FILE:kvserver>)
+raft_register(clients.leaving
+  COMMAND ${python} -B ${CMAKE_CURRENT_SOURCE_DIR}/leaving.py $<TARGET_FILE:kvserver>)
+raft_register(clients.version_4
+  COMMAND ${python} -B ${CMAKE_CURRENT_SOURCE_DIR}/version_4.py $<TARGET_FILE:kvserver>)
 raft_register(clients.frameworks
   COMMAND ${python} -B ${CMAKE_CURRENT_SOURCE_DIR}/frameworks.py $<TARGET_FILE:kvserver>)
 raft_register(clients.django_site

@@ -1,16 +1,48 @@
 """What the tests of this folder share."""
 from __future__ import annotations
 
+import multiprocessing
 import os
 import pathlib
 import shutil
 import subprocess
+import time
 
-from rig.checks import PATIENCE, expect
+from rig.checks import PATIENCE, Wrong, expect
+
+FORK = multiprocessing.get_context("fork")
 
 
 def same(actual: object, expected: object) -> None:
     expect(actual == expected, f"{actual!r:.600} instead of {expected!r:.600}")
+
+
+def in_child(work):
+    """Starts a forked process, and returns a function that waits for its result."""
+    ours, theirs = FORK.Pipe()
+    child = FORK.Process(target=lambda: theirs.send(work()), daemon=True)
+    child.start()
+    theirs.close()
+
+    def result():
+        expect(ours.poll(PATIENCE), "the child hangs")
+        return ours.recv()
+    return result
+
+
+def eventually(condition):
+    deadline = time.monotonic() + 30
+    while not (holds := condition()) and time.monotonic() < deadline:
+        time.sleep(0.01)
+    return holds
+
+
+def raised(kind, function, *arguments):
+    try:
+        result = function(*arguments)
+    except kind as error:
+        return error
+    raise Wrong(f"{result!r:.600} instead of {kind.__name__} for {arguments!r:.200}")
 
 
 def copy_package(clients: pathlib.Path, folder: pathlib.Path) -> None:

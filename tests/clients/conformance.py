@@ -20,6 +20,7 @@ from concurrent.futures import ThreadPoolExecutor
 from typing import Iterator
 
 import fill_cases
+import lifetime_cases
 import retry_cases
 from common import run as run_program
 from common import same
@@ -267,6 +268,22 @@ def tls_is_verified(client: Client) -> None:
     same(client.stored(b"key").status, 404)
 
 
+def a_token_for_another_host_is_encrypted(client: Client) -> None:
+    """0.0.0.0 is no loopback address, but Linux connects it to this host's listener."""
+    with Front(client.node) as plain:
+        port = plain.server_address[1]
+        client.open(f"0.0.0.0:{port}", ca=None, patience=0)
+        fails(client("get", b"key"), 0, None, "no")
+        same(plain.requests, [])
+        for address, token in [(f"http://0.0.0.0:{port}", ADMIN), (f"0.0.0.0:{port}", None),
+                               (f"{HOST}:{port}", ADMIN), (f"localhost:{port}", ADMIN)]:
+            client.open(address, ca=None, token=token, patience=0, timeout=PATIENCE)
+            client("get", b"key")
+            same((address, plain.requests[-1].headers["Authorization"]),
+                 (address, token and f"Bearer {token}"))
+            plain.requests.clear()
+
+
 def an_intermediate_ca_is_trusted(client: Client) -> None:
     folder = client.cluster.folder / f"chain-{client.name}"
     folder.mkdir()
@@ -327,7 +344,7 @@ def a_lost_answer_is_counted_once(client: Client) -> None:
         client.open(one.url, other.url)
         same([client("incr", b"n", 1, None) for _ in range(3)], [[1], [2], [3]])
         same(keys.pop(0), keys[0])
-        if client.has("sessions") and len(keys) == 3:  # A slow node causes retries and new names.
+        if client.has("sessions") and len(keys) == 3:  # A slow node causes retries.
             name, _, sequence = keys[1].rpartition(":")
             same(keys[2], f"{name}:{int(sequence) + 1}")
 
@@ -486,7 +503,8 @@ CASES: list[Case] = [
     bad_settings_are_refused, tls_is_verified, an_intermediate_ca_is_trusted,
     a_proxy_may_have_a_path_and_demand_a_certificate, a_token_may_have_one_prefix,
     a_lost_answer_is_counted_once, errors_say_whether_a_write_was_applied,
-    *fill_cases.CASES, *retry_cases.CASES, *TROUBLES]
+    a_token_for_another_host_is_encrypted,
+    *lifetime_cases.CASES, *fill_cases.CASES, *retry_cases.CASES, *TROUBLES]
 
 
 def run(case: Case, client: Client) -> str:

@@ -24,11 +24,12 @@ from django.http import HttpResponse
 from django.test import Client
 from django.urls import path
 from django.views.decorators.cache import cache_page
-from kvserver_client import Cache, RequestFailed, Response
+from kvserver_client import Cache, Lock, RequestFailed, Response
 from kvserver_client.django import DjangoCache
 
 NODE, CA = os.environ["NODE"], os.environ["CA"]
 OPTIONS = {"ca": CA, "token": os.environ["DJANGO"], "patience": 240}
+STORE = {"evictable": False}
 TOO_LARGE = b"x" * (1 << 20)  # Pickled, it exceeds the server's --max-value.
 
 settings.configure(
@@ -110,19 +111,21 @@ class Values(Case):
 
 
 class Timeouts(Case):
-    def test_the_default_is_that_of_django_and_none_is_for_ever(self):
-        cache.set("default", 1)
-        backend(TIMEOUT=None).set("setting", 1)
-        cache.set("set", 1, None)
-        cache.add("add", 1, None)
-        cache.set_many({"many": 1}, None)
+    def test_the_default_is_that_of_django_and_without_evictable_none_is_for_ever(self):
+        store = backend(options=STORE)
+        store.set("default", 1)
+        backend(options=STORE, TIMEOUT=None).set("setting", 1)
+        store.set("set", 0.5, None)
+        store.incr("set")
+        store.add("add", 1, None)
+        store.set_many({"many": 1}, None)
         self.assertTrue(0 < ttl_of("default") <= 300)
-        self.assertTrue(cache.touch("default", None))
+        self.assertTrue(store.touch("default", None))
         for key in ("default", "setting", "set", "add", "many"):
             self.assertEqual(ttl_of(key), math.inf, key)
 
-    def test_with_evictable_none_is_the_longest_time_to_live(self):
-        own = backend(options={"evictable": True}, TIMEOUT=None)
+    def test_by_default_none_is_the_longest_time_to_live(self):
+        own = backend(TIMEOUT=None)
         own.set("set", 0.5)
         own.add("add", 1, None)
         own.set_many({"many": 1}, None)
@@ -176,6 +179,21 @@ class Counters(Case):
             self.assertEqual(sums, [first + n for n in range(1, 13)])
             self.assertTrue(3600 < ttl_of("a") <= 7200)
 
+    def test_a_float_keeps_its_deadline(self):
+        cache.set("a", 0.5, 2)
+        deadline = time.monotonic() + 60
+        with self.assertRaises(ValueError):
+            while time.monotonic() < deadline:
+                cache.incr("a", 0.5)
+                time.sleep(0.1)
+
+    def test_add_pins_a_lock_and_get_or_set_pins_no_value(self):
+        cache.add("lock", 0.5, 60)
+        cache.incr("lock")
+        cache.get_or_set("value", 1, 60)
+        self.assertEqual([admin.send("GET", "kv/django/:1:" + key).headers["X-KV-Pin"]
+                          for key in ("lock", "value")], ["true", None])
+
 
 class Names(Case):
     def test_versions_are_separate_keys(self):
@@ -211,12 +229,12 @@ class Settings(Case):
             self.assertRaises(RequestFailed, backend(dead, {"patience": 0}).get, "a")
 
     def test_options_may_have_either_letter_case(self):
-        options = {**OPTIONS, "prefix": "django/case/", "evictable": True, "max_entries": 5,
+        options = {**OPTIONS, "prefix": "django/case/", "evictable": False, "max_entries": 5,
                    "ignore_exceptions": True}
         for spell in (str.upper, str.lower):
             own = DjangoCache(NODE, {"OPTIONS": {spell(name): options[name] for name in options}})
             own.set("a", 1, None)
-            self.assertTrue(10**9 < admin.ttl("django/case/:1:a") < math.inf)
+            self.assertEqual(admin.ttl("django/case/:1:a"), math.inf)
 
     def test_wrong_settings_are_refused(self):
         for options in ({"prefix": ""}, {"tokn": "a"}, {"ca": "absent.pem"}, {"timeout": 0},
@@ -244,6 +262,7 @@ class NoRoom(Case):
         self.assertEqual(cache.get_many("abcde"), {"c": 1})
 
     def test_a_full_cluster_keeps_no_stale_value(self):
+        cache = backend(options=STORE)
         cache.set("a", "old", None)
         with self.assertLogs("kvserver_client", "WARNING") as logs:
             failed = cache.set_many({n: b"v" * 900_000 for n in range(12)}, None)
@@ -251,9 +270,15 @@ class NoRoom(Case):
         self.assertTrue(0 < len(failed) < 12)
         self.assertEqual([n for n in range(12) if n not in cache], failed)
         self.assertNotIn("a", cache)
-        self.assertIn("option evictable", logs.output[-1])
-        with self.assertRaisesRegex(RequestFailed, "option evictable"):
+        self.assertIn("have no ttl", logs.output[-1])
+        with self.assertRaisesRegex(RequestFailed, "have no ttl"):
             cache.add("b", b"v" * 1_000_000)
+
+    def test_values_without_a_timeout_make_room_by_default(self):
+        for n in range(12):
+            cache.set(n, b"v" * 900_000, None)
+        self.assertTrue(cache.add("b", b"v" * 1_000_000))
+        self.assertLess(len([n for n in range(12) if n in cache]), 12)
 
 
 class Outage(unittest.TestCase):
@@ -274,6 +299,8 @@ class Outage(unittest.TestCase):
 
     def attempt(self, client, method, target, body, headers):
         node = client._pool().current().node
+        if "cas=9007199254740991" in target:
+            return Response(412, {}, b"")
         self.attempts.append((node, target.rpartition("timeout=")[2]))
         self.during_attempt()
         if node not in self.answering:
@@ -388,6 +415,35 @@ class Outage(unittest.TestCase):
         with mock.patch("kvserver_client.django.time", monotonic=iter([0, 11]).__next__), \
                 self.assertLogs("kvserver_client", "WARNING"):
             self.assertEqual([asyncio.run(own.aget("a", 5)), self.attempts], [5, []])
+
+    def test_a_cancelled_call_begins_no_further_attempt(self):
+        async def cancel(value):
+            task = asyncio.ensure_future(own.aset("a", value))
+            await asyncio.get_running_loop().run_in_executor(None, has_begun.wait, 60)
+            task.cancel()
+            await asyncio.wait([task])
+            is_cancelled.set()
+            await asyncio.get_running_loop().run_in_executor(None, has_ended.wait, 60)
+
+        def set_and_tell(*arguments):
+            try:
+                DjangoCache.set(own, *arguments)
+            finally:
+                has_ended.set()
+
+        own = DjangoCache(self.nodes, {})
+        own.set = set_and_tell
+        for value in (1, Fraction(1, 2)):
+            has_begun, is_cancelled, has_ended = (threading.Event() for _ in range(3))
+            self.attempts = []
+            self.during_attempt = lambda: has_begun.set() or is_cancelled.wait(60)
+            asyncio.run(cancel(value))
+            self.assertEqual(len(self.attempts), 1)
+
+    def test_a_lock_ignores_the_breaker(self):
+        own = self.paused(1)
+        self.assertRaises(RequestFailed, Lock(own.client, "a").acquire, 5)
+        self.assertGreater(len(self.attempts), 3)
 
     def test_a_plain_cache_keeps_its_patience(self):
         plain = Cache(self.nodes)
@@ -557,7 +613,7 @@ class Asynchronous(Case):
         async def count():
             return await asyncio.gather(*(cache.aincr("a") for _ in range(20)))
 
-        cache.set("a", 0, None)
+        backend(options=STORE).set("a", 0, None)
         self.assertEqual(sorted(asyncio.run(count())), list(range(1, 21)))
         self.assertEqual(ttl_of("a"), math.inf)
 

@@ -14,6 +14,7 @@ from urllib.parse import quote, unquote_to_bytes
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "kvserver/clients"))
 
 from cache import Cache, CacheError  # noqa: E402
+from recipes import is_allowed  # noqa: E402
 
 ARGUMENTS = {"put": "value", "incr": "by", "touch": "ttl"}
 
@@ -22,7 +23,7 @@ def decoded(word: str) -> Any:
     if word[0] == ":":
         return unquote_to_bytes(word[1:])
     if word == "-" or word.isalpha():
-        return None if word == "-" else word
+        return {"-": None, "forever": math.inf}.get(word, word)
     return float(word) if "." in word else int(word)
 
 
@@ -81,6 +82,13 @@ def answer(cache: Cache, call: str, *words: Any) -> list[object]:
     if call in ("set", "delete"):
         getattr(cache, call)(*words)
         return []
+    if call == "pin":
+        cache.set(*words[:3], pin=bool(words[3]))
+        return []
+    if call == "allowed":
+        pin = {} if words[4] is None else {"pin": bool(words[4])}
+        return [int(is_allowed(cache, words[1].decode(), *words[2:4], prefix=words[0].decode(),
+                               **pin))]
     if call == "incr":
         return [cache.incr(*words)]
     if call == "fill":

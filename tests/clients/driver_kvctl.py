@@ -57,6 +57,9 @@ def answer(kvctl: Kvctl, call: str, key: bytes, *words: Any) -> list[object]:
     if call == "set":
         kvctl("put", key, stdin=words[0], ttl=words[1])
         return []
+    if call == "pin":
+        kvctl("put", key, stdin=words[0], ttl=words[1], pin="true" if words[2] else "false")
+        return []
     if call == "cas":
         return [kvctl("put", key, stdin=words[0], cas=words[1])[0]["index"]]
     if call in ("delete", "remove", "clear"):

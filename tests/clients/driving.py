@@ -14,14 +14,14 @@ from rig.ports import HOST, take_ports
 from rig.process import Process
 
 ADMIN, SHOP = "9d1c5e0b7a3f4862c1d0", "5f1c9a7e3b6d2840a7e9"
-# Calls of the drivers' protocol, and three traits: a client with `memory` knows its node in the
+# Calls of the drivers' protocol, and four traits: a client with `memory` knows its node in the
 # next call, and one with `sessions` also keeps connections and names. One with `rereading` reads
-# its token file again while it runs.
+# its token file again while it runs. One with `forever` refuses a ttl of zero.
 LACKS = {"shell": {"cas", "list", "batch", "watch", "many", "remove", "clear", "ttl", "burst",
-                   "sets", "sessions"},
+                   "sets", "sessions", "allowed", "forever"},
          "kvctl": {"fill", "batch", "many", "ttl", "poll", "burst", "sets", "sessions", "memory",
-                   "rereading"},
-         "cpp": {"sets", "rereading"}, "python": {"sets"}}
+                   "rereading", "allowed", "forever"},
+         "cpp": {"sets", "rereading", "allowed", "forever"}, "python": {"sets"}}
 
 
 class Failure(NamedTuple):

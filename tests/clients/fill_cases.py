@@ -90,13 +90,30 @@ def a_waiting_caller_follows_the_lock(client: Client) -> None:
 
 
 @needs("fill")
+def a_waiting_caller_needs_no_long_poll(client: Client) -> None:
+    def refuse_long_polls(exchange: Exchange) -> None:
+        exchange.refuse(503, "overloaded", "no") if "wait=" in exchange.path else exchange.relay()
+
+    same(take_lock(client), 201)
+    with Front(client.node, refuse_long_polls) as front, ThreadPoolExecutor(1) as pool:
+        client.open(front.url, patience=0, timeout=PATIENCE)
+        answer = pool.submit(client, "fill", b"page", b"second")
+        client.cluster.wait(
+            lambda: answer.done() or sum("wait=" in each.path for each in front.requests) > 1,
+            "it waits on")
+        client.direct("PUT", path_of(client.prefix + b"page"), b"first")
+        client.direct("DELETE", path_of(lock_of(client)))
+        same(answer.result(), [b"first"])
+
+
+@needs("fill")
 def filling_works_with_a_token_for_one_prefix(client: Client) -> None:
     with Front(client.node) as front:
         client.open(front.url, token=SHOP)
         same([client("fill", b"page", value) for value in (b"a", b"b")], [[b"a"], [b"a"]])
         written = [key_of(each) for each in front.requests if each.command == "PUT"]
-        expect(written[0] == lock_of(client) and client.prefix + b"page.fill-lock" in written,
-               f"it writes {written}")
+        same(key_of(front.openings[0]), lock_of(client))  # The refusal comes here.
+        expect(client.prefix + b"page.fill-lock" in written, f"it writes {written}")
     same(client.stored(b"page.fill-lock").status, 404)
     client.open(token=SHOP[::-1])  # It may only read.
     fails(client("fill", b"other", b"a"), 403, "forbidden", "no")
@@ -105,4 +122,4 @@ def filling_works_with_a_token_for_one_prefix(client: Client) -> None:
 CASES: list[Case] = [
     a_value_is_filled_once, filling_spares_a_newer_value, filling_excludes_other_clients,
     filling_spares_the_lock_of_the_next_holder, a_waiting_caller_follows_the_lock,
-    filling_works_with_a_token_for_one_prefix]
+    a_waiting_caller_needs_no_long_poll, filling_works_with_a_token_for_one_prefix]

@@ -44,9 +44,15 @@ def count_under_the_lock():
     return count
 
 
+def a_block_renews_its_lock_while_other_greenlets_run():
+    with Lock(cache, "renewed", ttl=6) as brief:
+        assert at_once(8, lambda: brief.lost.wait(6.5) or brief.is_lost()) == [False] * 8
+
+
 def retry_loops_let_the_probe_run():
     def serve(request, respond):
-        respond("204 No Content" if is_back else "503 Service Unavailable", [])
+        respond("204 No Content" if is_back else "503 Service Unavailable",
+                [("X-Raft-Node", "1")])
         return []
 
     def delete_until_done():
@@ -69,6 +75,7 @@ def retry_loops_let_the_probe_run():
 
 
 retry_loops_let_the_probe_run()
+a_block_renews_its_lock_while_other_greenlets_run()
 assert at_once(200, lambda: cache.incr("gevent/sum")) == list(range(1, 201))
 assert at_once(8, count_under_the_lock) == list(range(1, 9))
 subprocess.run([sys.executable, "-W", "ignore", "-c", PRELOADED], check=True)

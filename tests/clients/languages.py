@@ -9,18 +9,18 @@ import copy
 import http.client
 import io
 import logging
-import multiprocessing
+import math
 import os
 import pathlib
 import pickle
+import signal
 import sys
 import threading
-import time
 from concurrent.futures import ThreadPoolExecutor
 from datetime import timedelta
-from unittest import mock
+from unittest import TestCase, mock
 
-from common import run, same
+from common import eventually, in_child, raised, run, same
 from front import Exchange, Front
 from rig.checks import PATIENCE, Wrong, expect, run_cases
 from rig.cluster import Cluster
@@ -33,36 +33,8 @@ sys.path.insert(0, str(HERE.parents[1] / "kvserver/clients"))
 from cache import AsyncCache, Cache, ConditionFailed, RequestFailed  # noqa: E402
 from recipes import Lock, LockLost, NearCache, is_allowed  # noqa: E402
 
-FORK = multiprocessing.get_context("fork")
 SHOP = "5f1c9a7e3b6d2840a7e9"
-
-
-def in_child(work):
-    """Starts a forked process, and returns a function that waits for its result."""
-    ours, theirs = FORK.Pipe()
-    child = FORK.Process(target=lambda: theirs.send(work()), daemon=True)
-    child.start()
-    theirs.close()
-
-    def result():
-        expect(ours.poll(PATIENCE), "the child hangs")
-        return ours.recv()
-    return result
-
-
-def eventually(condition):
-    deadline = time.monotonic() + 30
-    while not (holds := condition()) and time.monotonic() < deadline:
-        time.sleep(0.01)
-    return holds
-
-
-def raised(kind, function, *arguments):
-    try:
-        result = function(*arguments)
-    except kind as error:
-        return error
-    raise Wrong(f"{result!r:.600} instead of {kind.__name__} for {arguments!r:.200}")
+raises = TestCase().assertRaises
 
 
 def forked_processes_share_neither_name_nor_connection(node):
@@ -152,11 +124,13 @@ def a_mirror_misses_no_change(node: Node) -> None:
 
 
 def a_name_is_kept_while_it_is_in_use(node: Node) -> None:
-    cache, names = Cache(node.http), []
-    for seconds in (0, 50, 100, 150, 211):
-        with mock.patch("cache.time", monotonic=lambda: seconds):
-            names.append(cache.next_idempotency_key().split(":"))
-    same([sequence for _, sequence in names], ["1", "2", "3", "4", "1"])
+    with Front(node) as front:
+        cache = Cache(front.url, timeout=PATIENCE)
+        for minutes in (0, 25, 50, 75, 106):
+            with mock.patch("cache.time", monotonic=lambda: 60 * minutes):
+                cache.set("named", "")
+    names = [each.headers["Idempotency-Key"].split(":") for each in front.requests]
+    same([sequence for _, sequence in names], ["2", "3", "4", "5", "2"])
     same([name == names[0][0] for name, _ in names], [True, True, True, True, False])
 
 
@@ -257,7 +231,7 @@ def the_manual_serves_the_old_value_while_one_caller_recomputes(node: Node) -> N
 def a_lock_can_be_tried_renewed_and_lost(node: Node) -> None:
     cache = Cache(node.http, patience=PATIENCE)
     lock, rival = Lock(cache, "tried", timedelta(hours=1)), Lock(cache, "tried", 3600)
-    # Earlier releases take a lock with this request.
+    # Release 0.13.0 takes a lock with this request.
     same(cache.send("PUT", "kv/lock/tried", cas=0, ttl=3600).status, 201)
     same([lock.acquire(0), lock.acquire(timedelta(seconds=0.05)), lock.release()], [False] * 3)
     threading.Timer(0.1, cache.delete, ["lock/tried"]).start()
@@ -276,7 +250,7 @@ def threads_share_a_lock_or_hand_it_over(node: Node) -> None:
     cache = Cache(node.http, patience=PATIENCE)
     lock = Lock(cache, "shared", 3600)
     with ThreadPoolExecutor(1) as other:
-        with lock:
+        with raises(LockLost), lock:
             number = lock.number
             other.submit(lock.set, b"shared/\xff", b"\xfe").result()
             cache.delete("lock/shared")  # It expires.
@@ -320,7 +294,7 @@ def an_inherited_context_does_not_unfence_a_former_holder(node: Node) -> None:
     with ThreadPoolExecutor(1) as other:
         for name, start in [("thread", lambda *call: other.submit(*call).result()),
                             ("task", lambda call, *arguments: call(*arguments))]:
-            with Lock(cache, name, 3600) as lock:
+            with raises(LockLost), Lock(cache, name, 3600) as lock:
                 cache.delete(lock.key)  # It expires.
                 context = contextvars.copy_context()
                 start(context.run, lock.acquire)
@@ -334,7 +308,7 @@ def a_lock_releases_after_an_abandoned_acquisition(node: Node) -> None:
     async def jobs() -> None:
         with Lock(cache, "job", 3600), contextlib.suppress(asyncio.TimeoutError):
             await asyncio.wait_for(asyncio.to_thread(lock.acquire), 0.05)
-        expect(eventually(lambda: hasattr(lock, "pid")), "the task's thread does not get the lock")
+        expect(eventually(lambda: hasattr(lock, "number")), "the task's thread gets no lock")
         cache.delete(lock.key)  # It expires.
         for _ in range(20):
             same(await asyncio.to_thread(lock.acquire, 0), True)
@@ -409,6 +383,47 @@ def durations_may_be_timedeltas(node: Node) -> None:
     expect(eventually(lambda: cache.ttl("delta/set") is None), "a tiny time means for ever")
 
 
+def a_ttl_of_zero_is_refused_in_each_call(node: Node) -> None:
+    cache = Cache(node.http, patience=PATIENCE)
+    cache.set("zero", "1", 3600)
+    with Lock(cache, "zero") as lock:
+        calls = [lambda ttl: cache.set("zero", "2", ttl), lambda ttl: cache.incr("zero", 1, ttl),
+                 lambda ttl: cache.touch("zero", ttl), lambda ttl: lock.set("zero", "2", ttl),
+                 lambda ttl: cache.compare_and_swap("zero/new", "2", 0, ttl),
+                 lambda ttl: cache.fill_once("zero", bytes, ttl),
+                 lambda ttl: asyncio.run(AsyncCache(node.http).fill_once("zero", bytes, ttl)),
+                 lambda ttl: cache.batch([{"op": "touch", "key": "zero", "ttl": ttl}]),
+                 lambda ttl: is_allowed(cache, "zero", 1, ttl)]
+        for ttl in (0, 0.0, -1, False, "0", "0s", "0h0m", timedelta(0), math.nan):
+            for call in calls:
+                expect("math.inf" in str(raised(ValueError, call, ttl)), "it names no way out")
+            raised(ValueError, Lock, cache, "zero", ttl)
+    raised(ValueError, cache.fill_once, "zero/new", bytes, "keep")
+    same([cache.get("zero"), cache.ttl("zero") <= 3600, cache.get("zero/new")], [b"1", True, None])
+    cache.batch([{"op": "put", "key": "zero", "value": "", "ttl": math.inf}])
+    same([cache.ttl("zero"), cache.touch("zero/new", "keep")], [math.inf, False])
+
+
+def a_near_cache_keeps_only_what_its_watch_covers(node: Node) -> None:
+    cache = Cache(node.http, patience=PATIENCE)
+    with NearCache("inside/", node.http, age=3600, patience=PATIENCE) as near:
+        expect(eventually(lambda: near.last_id), "the watch does not begin")
+        for value in (b"old", b"new"):
+            cache.set("outside", value)
+            same(near.get("outside"), value)
+
+
+def a_signal_handler_may_read_through_a_near_cache(node: Node) -> None:
+    def read_in_a_handler():
+        values, near = [], NearCache("", node.http, patience=PATIENCE)
+        signal.signal(signal.SIGUSR1, lambda *_: values.append(near.get("absent")))
+        with near.values_lock:  # The signal arrives while `get` holds it.
+            signal.raise_signal(signal.SIGUSR1)
+        return values
+
+    same(in_child(read_in_a_handler)(), [None])
+
+
 def a_write_without_a_name_is_not_repeated(node: Node) -> None:
     cache = Cache(node.http, patience=PATIENCE, timeout=PATIENCE)
     cache.set("route/a", "")
@@ -453,14 +468,14 @@ def a_prefix_that_is_deleted_in_part_says_so(node: Node) -> None:
 
 
 def unusual_replies_are_read_rightly(node: Node) -> None:
-    start = b"HTTP/1.1 200 OK\r\nServer: kvserver\r\nETag: \"7\"\r\n"
+    start = b"HTTP/1.1 200 OK\r\nServer: kvserver\r\nX-Raft-Node: 1\r\nETag: \"7\"\r\n"
     chunks = b"Transfer-Encoding: chunked\r\n\r\n2\r\nva\r\n3\r\nlue\r\n0\r\n\r\n"
     usual = start + b"Content-Length: 5\r\n\r\nvalue"
     replies = [usual, start + chunks, start + b"Content-Length: 2\r\n" + chunks,
                start + b"\r\nvalue", start + b"content-length:5\r\n\r\nvalue",
                b"HTTP/1.1 100 Continue\r\n\r\n" + usual,
                start + b"Long: " + b"x" * 20_000 + b"\r\nContent-Length: 5\r\n\r\nvalue"]
-    for reply in [*replies, usual[:-1]]:
+    for reply in [*replies, usual[:-1], usual.replace(b"X-Raft-Node", b"X-Other")]:
         with Front(node, lambda exchange: exchange.wfile.write(reply)) as front:
             cache = Cache(front.url, patience=0, timeout=PATIENCE)
             if reply in replies:
@@ -573,7 +588,7 @@ def asyncio_has_the_same_calls(node: Node) -> None:
             same(set(pages), {b"1"})
             await cache.batch([{"op": "put", "key": "async/b", "value": "b"}])
             await cache.delete("async/n")
-            same([await cache.touch("async/b", 0), await cache.ttl("async/b"),
+            same([await cache.touch("async/b", math.inf), await cache.ttl("async/b"),
                   await cache.get_many(["async/b", "async/n"]), await cache.remove("async/b"),
                   len(await cache.list("async/")), await cache.delete_prefix("async/")],
                  [True, float("inf"), [b"b", None], True, 3, 3])
@@ -582,13 +597,17 @@ def asyncio_has_the_same_calls(node: Node) -> None:
     cache = AsyncCache(node.http, patience=PATIENCE)
     asyncio.run(use())
     same(in_child(lambda: asyncio.run(cache.incr("async/forked")))(), 1)
-    hooks = {"attempt", "connect", "next_idempotency_key", "use_next_node"}
+    hooks = {"attempt", "connect"}
     calls = {name for name, member in vars(Cache).items() if callable(member) and name[0] != "_"}
     same(calls - hooks - set(vars(AsyncCache)), set())
 
 
 def javascript_keeps_its_rules(node):
     run(node.folder, "node", HERE / "javascript.mjs", node.http)
+
+
+def javascript_holds_a_lease(node):
+    run(node.folder, "node", HERE / "lock.mjs", node.http)
 
 
 def shell_keeps_its_rules(node):
@@ -617,6 +636,9 @@ CASES = [
     a_relative_token_file_outlasts_a_chdir,
     the_waiters_of_an_asynchronous_fill_share_a_result,
     durations_may_be_timedeltas,
+    a_ttl_of_zero_is_refused_in_each_call,
+    a_near_cache_keeps_only_what_its_watch_covers,
+    a_signal_handler_may_read_through_a_near_cache,
     a_write_without_a_name_is_not_repeated,
     a_cluster_change_is_repeated_only_if_that_is_harmless,
     a_prefix_that_is_deleted_in_part_says_so,
@@ -628,6 +650,7 @@ CASES = [
     many_long_polls_keep_their_connections,
     asyncio_has_the_same_calls,
     javascript_keeps_its_rules,
+    javascript_holds_a_lease,
     shell_keeps_its_rules,
 ]
 

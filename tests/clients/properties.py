@@ -5,6 +5,7 @@ Threads in two processes contend, while the processes are paused and the leader 
 """
 from __future__ import annotations
 
+import contextlib
 import itertools
 import pathlib
 import random
@@ -20,7 +21,7 @@ from rig.process import Process, scratch
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "kvserver/clients"))
 
-from cache import Cache, Event  # noqa: E402
+from cache import Cache, Event, RequestFailed  # noqa: E402
 from recipes import Lock, LockLost  # noqa: E402
 
 ENOUGH = pathlib.Path("enough")
@@ -30,7 +31,8 @@ numbers_of_this_process: list[int] = []  # The fencing tokens, in the order of a
 
 
 def count_under_the_lock(cache: Cache, lock: Lock) -> None:
-    with lock:
+    lock.acquire()  # Unlike a block, it lets the lock expire.
+    try:
         number = lock.number
         numbers_of_this_process.append(number)
         count = int((cache.get("history/count") or b"0").split()[0])
@@ -44,6 +46,11 @@ def count_under_the_lock(cache: Cache, lock: Lock) -> None:
             cache.incr("seen/write")
         except LockLost:
             cache.incr("seen/lost lock")
+        except RequestFailed as error:  # The lock's deadline has cut the call short.
+            same((error.applied, lock.is_held()), ("unknown", False))
+    finally:
+        with contextlib.suppress(RequestFailed):
+            lock.release()
 
 
 def fill(cache: Cache, lock: Lock) -> None:

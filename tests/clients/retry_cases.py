@@ -13,7 +13,7 @@ import time
 from typing import Iterator
 
 from common import same
-from driving import Case, Client, fails, groups, needs
+from driving import SHOP, Case, Client, fails, groups, needs
 from front import Exchange, Front
 from rig.checks import PATIENCE, expect
 from rig.node import path_of
@@ -157,7 +157,63 @@ def a_forgotten_name_is_replaced(client: Client) -> None:
     with Front(client.node, lambda exchange: steps.pop(0)(exchange)) as front:
         client.open(front.url, patience=0, timeout=PATIENCE)
         same([client("incr", b"n", 1, None) for _ in range(2)], [[1], [1]])
+        same(len(front.openings), 2)
         expect(name_of(front.requests[1]) != name_of(front.requests[2]), "it keeps the name")
+
+
+def only_a_write_that_changes_nothing_has_number_one(client: Client) -> None:
+    """The cluster executes number 1 of a name that it has forgotten, however late it arrives."""
+    def lose_the_first_answer(exchange: Exchange) -> None:
+        exchange.forward() if len(front.openings) == 1 else exchange.relay()
+
+    same(client.direct("PUT", path_of(client.prefix + b"n"), b"5").status, 201)
+    with Front(client.node, lose_the_first_answer, serves_openings=True) as front:
+        client.open(front.url, token=SHOP, timeout=PATIENCE)
+        same([client("incr", b"n", 1, None) for _ in range(3)], [[6], [7], [8]])
+        opened = [each.headers["Idempotency-Key"].rpartition(":") for each in front.openings]
+        same({number for _, _, number in opened}, {"1"})
+        same([len(opened), len(set(opened))], [2 if client.has("sessions") else 4] * 2)
+        for write in front.requests:
+            name, _, number = write.headers["Idempotency-Key"].rpartition(":")
+            expect(int(number) > 1 and (name, ":", "1") in opened[1:], "its name is not open")
+        same(len(front.requests), 3)
+        if client.has("batch"):
+            client.open(front.url, token=SHOP, timeout=PATIENCE)
+            same(client.ask("batch", "incr", client.prefix + b"n", 1, None), ["found", b"9"])
+            same(front.requests[-1].headers["Idempotency-Key"], name_of(front.openings[-1]) + ":2")
+
+
+def a_write_that_may_be_applied_keeps_its_name(client: Client) -> None:
+    steps = [Exchange.bad_gateway, lambda each: each.refuse(409, "session_expired", "unknown")]
+    with Front(client.node, lambda exchange: steps.pop(0)(exchange)) as front:
+        client.open(front.url, timeout=PATIENCE)
+        fails(client("incr", b"n", 1, None), 409, "session_expired", "unknown")
+        same(*(each.headers["Idempotency-Key"] for each in front.requests))
+
+
+def a_failed_opening_applies_nothing(client: Client) -> None:
+    with Front(client.node, Exchange.bad_gateway, serves_openings=True) as front:
+        client.open(front.url, patience=0, timeout=PATIENCE)
+        fails(client("set", b"key", b"1", None), 502, None, "no")
+        same([each for each in front.requests if each.command == "PUT"], [])
+
+
+def only_a_kvserver_gives_a_result(client: Client) -> None:
+    def answer_as_a_web_server(exchange: Exchange) -> None:
+        exchange.begin(status, {"Content-Length": "1", "ETag": '"1"'})
+        exchange.wfile.write(b"" if exchange.command == "HEAD" else b"1")
+
+    calls = [("get", "no", "get", b"key"), ("get", "unknown", "set", b"key", b"1", None),
+             ("get", "unknown", "delete", b"key"), ("cas", "unknown", "cas", b"key", b"1", 0),
+             ("cas", "unknown", "touch", b"key", 60), ("watch", "no", "watch", b"", 1, 1)]
+    with Front(client.node, answer_as_a_web_server) as foreign, Front(client.node) as good:
+        for status in (200, 404, 410, 412):
+            for ability, applied, *call in calls:
+                if client.has(ability):
+                    client.open(foreign.url, patience=0, timeout=PATIENCE)
+                    fails(client(*call), 0, None, applied, b"kvserver")
+            client.open(foreign.url, good.url)
+            same(client("incr", b"%d" % status, 7, None), [7])
 
 
 def a_deadline_may_be_below_a_second(client: Client) -> None:
@@ -298,6 +354,8 @@ def only_an_unsent_call_is_not_applied(client: Client) -> None:
 CASES: list[Case] = [
     a_bad_gateway_is_retried, an_error_of_the_caller_keeps_the_node,
     a_closed_idle_connection_keeps_the_node, a_forgotten_name_is_replaced,
+    only_a_write_that_changes_nothing_has_number_one, a_write_that_may_be_applied_keeps_its_name,
+    a_failed_opening_applies_nothing, only_a_kvserver_gives_a_result,
     a_retry_avoids_connections_that_went_silent_together,
     a_call_tries_one_dead_connection_for_each_node,
     a_deadline_may_be_below_a_second, a_long_poll_outlasts_the_timeout,

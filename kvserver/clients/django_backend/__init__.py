@@ -6,14 +6,14 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import contextvars
 import functools
 import hashlib
-import json
 import logging
+import math
 import os
 import pickle
 import re
-import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
 from typing import Any, Awaitable, Callable, Iterable, Iterator, Mapping, Sequence, TypeVar
@@ -23,8 +23,8 @@ from django.core.cache.backends import base  # type: ignore[import]
 from django.core.exceptions import ImproperlyConfigured  # type: ignore[import]
 from django.db import connections  # type: ignore[import]
 
-from ..cache import (_BATCH_OPERATIONS_MAX, _CALLS_MAX, Cache, RequestFailed, Response, Value,
-                     _change_index, _duration_text)
+from ..cache import (_BATCH_OPERATIONS_MAX, _CALLS_MAX, Cache, RequestFailed, Response, Ttl,
+                     _Caller, _change_index, _duration_text, _under)
 
 __all__ = ["DjangoCache"]
 
@@ -39,20 +39,9 @@ T = TypeVar("T")
 
 
 class _Client(Cache):
-    """Fails fast during an outage, and names the cure for a full cluster."""
+    """Fails fast during an outage."""
 
     _fails_fast = True
-    _queued = threading.local()  # How long an asynchronous call has waited for its thread.
-
-    def send(self, method: str, path: str, body: Value = b"", **parameters: object) -> Response:
-        self._patience_after(getattr(self._queued, "seconds", 0))
-        try:
-            return super().send(method, path, body, **parameters)
-        except RequestFailed as error:
-            if error.code == "memory_full":
-                error.detail += "; keys with timeout=None need the option evictable to be evicted"
-                error.args = (json.dumps({**json.loads(str(error)), "detail": error.detail}),)
-            raise
 
 
 @functools.lru_cache(maxsize=None)
@@ -156,18 +145,26 @@ def _asynchronous(name: str) -> Callable[..., Awaitable[Any]]:
         # The site's code may use the ORM, and so needs the request's thread. Other calls avoid that
         # thread, which all callers share in Django 3.2 and outside requests.
         is_plain = self.key_func is base.default_key_func and _is_plain(arguments, named)
-        if not is_plain and (results := await _on_request_thread(method, self.client.patience + 5)):
-            return results[0]
+        caller, seconds = _Caller(), self.client.patience + 5
 
         def run() -> Any:
-            _Client._queued.seconds = time.monotonic() - made
+            # asgiref copies the thread's context to a cancelled task, which may make further calls.
+            return contextvars.copy_context().run(caller.run, method, time.monotonic() - made)
+
+        def run_apart() -> Any:
             try:
-                return method()
+                return run()
             finally:
                 if not is_plain:
                     connections.close_all()  # Django closes only those of a request's thread.
 
-        return await sync_to_async(run, thread_sensitive=False, executor=_threads(os.getpid()))()
+        try:
+            if not is_plain and (results := await _on_request_thread(run, seconds)):
+                return results[0]
+            threads = _threads(os.getpid())
+            return await sync_to_async(run_apart, thread_sensitive=False, executor=threads)()
+        finally:
+            caller.leave()  # After a cancellation, the thread begins no further attempt.
 
     call.__name__ = call.__qualname__ = "a" + name
     return call
@@ -186,7 +183,7 @@ class DjangoCache(base.BaseCache):  # type: ignore[misc]
             raise ImproperlyConfigured("kvserver's OPTIONS has one option in two spellings")
         for name in ("max_entries", "cull_frequency"):  # The cluster evicts keys.
             options.pop(name, None)
-        self._is_evictable = options.pop("evictable", False)
+        self._is_evictable = options.pop("evictable", True)
         self._ignores_failures = options.pop("ignore_exceptions", False)
         if self._is_evictable not in (True, False) or self._ignores_failures not in (True, False):
             raise ImproperlyConfigured("evictable and IGNORE_EXCEPTIONS are True or False")
@@ -221,20 +218,18 @@ class DjangoCache(base.BaseCache):  # type: ignore[misc]
     def add(self, key: Any, value: Any, timeout: Any = base.DEFAULT_TIMEOUT,
             version: int | None = None) -> bool:
         """Raises if there is no room, since callers take False to mean that the key exists."""
-        name, stored, ttl = self._key(key, version), _dumps(value), self._ttl(timeout)
-        if ttl == _EXPIRED:
-            return self.client.ttl(name) is None
-        return self.client.compare_and_swap(name, stored, 0, ttl) is not None
+        return self._add(key, value, timeout, version, pin=None)
 
     def get_or_set(self, key: Any, default: Any, timeout: Any = base.DEFAULT_TIMEOUT,
                    version: int | None = None) -> Any:
         missing = object()
         if (value := self.get(key, missing, version)) is not missing:
             return value
-        value = default() if callable(default) else default
+        with _under(caller=None, waited=0):  # The site's own calls run to their end.
+            value = default() if callable(default) else default
         with self._may_fail("get_or_set"):
             try:
-                if not self.add(key, value, timeout, version):
+                if not self._add(key, value, timeout, version, pin=False):
                     return self.get(key, value, version)
             except RequestFailed as error:
                 self._tolerate_no_room(error)
@@ -288,9 +283,7 @@ class DjangoCache(base.BaseCache):  # type: ignore[misc]
         # The server adds only whole numbers of 64 bits. Python adds the rest, or raises TypeError.
         while (response := self.client.send("GET", path)).status == 200:
             total = _loads(response.value) + delta
-            left = response.headers.get("X-KV-TTL")
-            ttl = self._ttl(max(float(left), 0.001)) if left else "0"
-            if self.client.compare_and_swap(name, _dumps(total), _change_index(response), ttl):
+            if self._replace(name, _dumps(total), response):
                 return total
         raise ValueError(f"Key '{key}' not found")
 
@@ -340,14 +333,33 @@ class DjangoCache(base.BaseCache):  # type: ignore[misc]
             return name
         return name[:_KEY_BYTES_MAX] + hashlib.sha256(name).hexdigest().encode()
 
-    def _ttl(self, timeout: Any) -> str:
-        """Django's None means for ever, which is the server's 0. Django's 0 means expired."""
+    def _ttl(self, timeout: Any) -> Ttl:
+        """Django's None means for ever, and its 0 means expired."""
         seconds = self.default_timeout if timeout is base.DEFAULT_TIMEOUT else timeout
         if seconds is None:  # The server evicts only keys that have a time to live.
-            return _duration_text(_TTL_MAX) if self._is_evictable else "0"
+            return _duration_text(_TTL_MAX) if self._is_evictable else math.inf
         return _duration_text(min(float(seconds), _TTL_MAX)) if seconds > 0 else _EXPIRED
 
-    def _put(self, name: bytes, stored: bytes, ttl: str) -> bool:
+    def _add(self, key: Any, value: Any, timeout: Any, version: int | None,
+             pin: bool | None) -> bool:
+        name, stored, ttl = self._key(key, version), _dumps(value), self._ttl(timeout)
+        if ttl == _EXPIRED:
+            return self.client.ttl(name) is None
+        return self.client.compare_and_swap(name, stored, 0, ttl, pin=pin) is not None
+
+    def _replace(self, name: bytes, stored: bytes, read: Response) -> int | None:
+        """Keeps the time to live. Returns None if the key has changed since the read."""
+        swap = functools.partial(self.client.compare_and_swap, name, stored, _change_index(read))
+        try:
+            return swap("keep")
+        except RequestFailed as error:
+            if error.code not in ("version_too_old", "bad_request") or error.applied != "no":
+                raise
+        # Cluster version 4 lacks ttl=keep. The header rounds the time up to whole seconds.
+        left = read.headers.get("X-KV-TTL")
+        return swap(self._ttl(max(float(left), 0.001)) if left else math.inf)
+
+    def _put(self, name: bytes, stored: bytes, ttl: Ttl) -> bool:
         try:
             self.client.set(name, stored, ttl)
             return True

@@ -1,0 +1,353 @@
+#!/usr/bin/env python3
+"""locks.py KVSERVER [CASE...]: checks that Python's Lock and AsyncLock are leases."""
+import asyncio
+import contextlib
+import math
+import os
+import pathlib
+import sys
+import threading
+import time
+from concurrent.futures import ThreadPoolExecutor
+from unittest import mock
+
+from common import eventually, in_child, raised, run, same
+from front import Exchange, Front
+from rig.checks import PATIENCE, expect, run_cases
+from rig.cluster import Cluster
+from rig.process import scratch
+
+CLIENTS = pathlib.Path(__file__).resolve().parents[2] / "kvserver/clients"
+sys.path.insert(0, str(CLIENTS))
+
+from cache import AsyncCache, Cache, RequestFailed  # noqa: E402
+from lock import AsyncLock, Lock, LockLost  # noqa: E402
+from recipes import is_allowed  # noqa: E402
+
+BRIEF = 6  # Seconds. A busy machine can still renew a lock with this ttl.
+
+
+def patient(*urls, kind=Cache):
+    return kind(*urls, patience=PATIENCE, timeout=PATIENCE)
+
+
+@contextlib.contextmanager
+def suspensions():
+    """Yields a function that advances only the clock which counts a suspended machine's time."""
+    skipped, read = [], time.clock_gettime
+    with mock.patch("time.clock_gettime", lambda clock: read(clock) + sum(skipped)):
+        yield skipped.append
+
+
+def hang(exchange):
+    exchange.rfile.read()
+
+
+def renewers():
+    return [each for each in threading.enumerate() if each.name == "kvserver-lock"]
+
+
+def a_block_renews_its_lock_and_a_bare_acquire_does_not(node):
+    async def use():
+        with Lock(cache, "block", BRIEF) as block:
+            async with AsyncLock(patient(node.http, kind=AsyncCache), "task", BRIEF) as task:
+                same(await asyncio.to_thread(bare.acquire), True)
+                same(await asyncio.to_thread(Lock(cache, "bare").acquire), True)
+                same([each.is_held() for each in (block, task, bare)], [True, True, False])
+                same([block.is_lost(), await task.is_lost()], [False, False])
+                events = [block.lost, task.lost]
+                same([events[0].wait(0.01), await events[1].wait(0.01)], [False, False])
+        same([events[0].wait(), await events[1].wait(), renewers()], [True, True, []])
+
+    cache = patient(node.http)
+    bare = Lock(cache, "bare", BRIEF)
+    asyncio.run(use())
+    same(cache.get_many(["lock/block", "lock/task"]), [None, None])
+
+
+def the_check_reads_only_the_clock_and_a_loss_is_final(node):
+    with Front(node) as front, suspensions() as skip:
+        lock = Lock(patient(front.url), "clock", 36_000)
+        same([lock.is_held(), lock.acquire(), lock.is_held()], [False, True, True])
+        skip(32_000)
+        same([lock.is_held(), lock.lost.is_set()], [True, False])
+        skip(400)
+        same([lock.is_held(), lock.lost.wait()], [False, True])
+        skip(-32_400)
+        raised(LockLost, lock.renew)
+        raised(LockLost, lock.set, "clock", "late")
+        same([lock.is_held(), lock.is_lost(), lock.release()], [False, True, False])
+        same(len(front.requests), 1)
+
+
+def the_deadline_counts_from_the_first_attempt(node):
+    def lose_the_answer(exchange):
+        exchange.forward()
+        skip(6000)
+        exchange.bad_gateway()
+
+    for name, before, after in [("taken", [], []), ("renewed", [Exchange.relay], [Lock.renew])]:
+        steps = [*before, lose_the_answer, Exchange.relay]
+        with Front(node, lambda each: steps.pop(0)(each)) as front, suspensions() as skip:
+            lock = Lock(patient(front.url), name, 36_000)
+            for call in (Lock.acquire, *after):
+                call(lock)
+            skip(26_000)
+            same((lock.is_held(), steps), (True, []))
+            skip(400)
+            same(lock.is_held(), False)
+
+
+def a_late_answer_grants_the_lock_only_if_it_is_still_ours(node):
+    def answer_late(exchange):
+        if len(front.requests) == 1:
+            exchange.forward()
+            skip(3600)
+            if has_expired:
+                cache.delete(lock.key)
+                rival.acquire()
+            return exchange.bad_gateway()
+        exchange.relay()
+
+    cache = patient(node.http)
+    for has_expired in (False, True):
+        with Front(node, answer_late) as front, suspensions() as skip:
+            lock, rival = (Lock(each, f"late/{has_expired}", 3600)
+                           for each in (patient(front.url), cache))
+            same([lock.acquire(0), lock.is_held()], [not has_expired] * 2)
+
+
+def no_call_waits_beyond_the_deadline(node):
+    """Without the deadline, each call would wait for minutes, and then raise RequestFailed."""
+    def cut_off(call):
+        with Front(node, lambda each: each.relay() if each.command == "PUT" else hang(each)) as cut:
+            lock = Lock(patient(cut.url), f"cut/{calls.index(call)}", BRIEF)
+            lock.acquire()
+            result = call(lock)
+            expect(not lock.is_held() and cache.get("cut") is None, "it ends too early")
+            return result
+
+    def block(lock):
+        with Lock(lock.cache, "cut/block", BRIEF) as inner:
+            inner.lost.wait()
+
+    calls = [lambda lock: raised(RequestFailed, lock.set, "cut", "").applied,
+             lambda lock: type(raised(LockLost, lock.renew)), Lock.is_lost,
+             lambda lock: raised(RequestFailed, lock.release).applied,
+             lambda lock: type(raised(LockLost, block, lock))]
+    cache = patient(node.http)
+    with ThreadPoolExecutor(len(calls)) as pool:
+        same(list(pool.map(cut_off, calls, timeout=PATIENCE / 2)),
+             ["unknown", LockLost, True, "unknown", LockLost])
+
+
+def a_block_reports_a_loss_unless_it_has_more_to_say(node):
+    def block(work):
+        with Lock(cache, "ended") as lock:
+            work(lock)
+
+    async def task():
+        async with AsyncLock(patient(node.http, kind=AsyncCache), "ended", BRIEF) as lock:
+            cache.delete(lock.key)
+            await lock.lost.wait()
+
+    def release_for_another_thread(lock):
+        lock.release()
+        other.submit(lock.acquire).result()
+
+    cache = patient(node.http)
+    raised(LockLost, block, lambda lock: cache.delete(lock.key))
+    raised(LockLost, asyncio.run, task())
+    raised(ZeroDivisionError, block, lambda lock: cache.delete(lock.key) or 1 / 0)
+    with ThreadPoolExecutor(1) as other:
+        block(release_for_another_thread)
+    same([cache.get("lock/ended"), renewers()], [b"", []])
+
+
+def a_hung_block_loses_its_lock_after_the_longest_hold(node):
+    def hung():
+        with Lock(cache, "hung", BRIEF, max_hold=1) as lock:
+            same([Lock(cache, "hung").acquire(PATIENCE), lock.is_held()], [True, False])
+
+    cache = patient(node.http)
+    raised(LockLost, hung)
+    for settings in ({"max_hold": 0}, {"ttl": math.inf}):
+        raised(ValueError, lambda: Lock(cache, "hung", **settings))
+    raised(TypeError, Lock, AsyncCache(node.http), "hung")
+    raised(TypeError, AsyncLock, cache, "hung")
+
+
+def a_block_outlasts_a_hung_node(node):
+    """With these settings, only the lock's deadline shortens an attempt."""
+    with Front(node, lambda each: each.relay() if each.command == "PUT" else hang(each)) as first, \
+            Lock(Cache(first.url, node.http, patience=0, timeout=PATIENCE), "moved", BRIEF) as lock:
+        same(lock.lost.wait(BRIEF), False)
+
+
+def acquire_waits_through_an_outage_until_its_timeout(node):
+    def serve(exchange):
+        exchange.relay() if len(front.requests) > failures else exchange.bad_gateway()
+
+    for failures in (5, math.inf):
+        with Front(node, serve) as front:
+            lock = Lock(Cache(front.url, patience=0, timeout=PATIENCE), f"outage/{failures}")
+            if failures == 5:
+                same(lock.acquire(), True)
+                same(len({each.headers["Idempotency-Key"] for each in front.requests}), 1)
+            else:
+                same([raised(RequestFailed, lock.acquire, t).status for t in (0, 0.3)], [502] * 2)
+
+
+def acquire_needs_no_long_poll(node):
+    def refuse_long_polls(exchange):
+        if "wait=" not in exchange.path:
+            return exchange.relay()
+        cache.delete("lock/polled")
+        exchange.refuse(503, "overloaded", "no")
+
+    cache = patient(node.http)
+    Lock(cache, "polled", 3600).acquire()
+    with Front(node, refuse_long_polls) as front:
+        same(Lock(patient(front.url), "polled").acquire(), True)
+        same(sum("wait=" in each.path for each in front.requests), 1)
+
+
+def a_lock_waits_in_no_queue(node):
+    async def use(cache):
+        reads = asyncio.gather(*(cache.get("queued") for _ in range(100)))
+        expect(await asyncio.to_thread(eventually, lambda: len(front.requests) == 64), "no queue")
+        with Lock(cache.cache, "queue") as lock:
+            lock.renew()
+        async with AsyncLock(cache, "queue") as task:
+            await task.renew()
+        same(reads.done(), False)
+        may_answer.set()
+        await reads
+
+    def serve(exchange):
+        if "queued" in exchange.path:
+            may_answer.wait(PATIENCE)
+        exchange.relay()
+
+    may_answer = threading.Event()
+    with Front(node, serve) as front:
+        asyncio.run(use(patient(front.url, kind=AsyncCache)))
+
+
+def a_holder_registers_its_address_and_writes_with_a_ttl(node):
+    cache = patient(node.http)
+    with cache.watch("lock/web/") as events, Lock(cache, "web/1", 3600, value="host:80") as lock:
+        lock.set("web/page", "", 30)
+        same([(each.value, each.index) for each in cache.list("lock/web/")],
+             [(b"host:80", lock.number)])
+        same([next(events).value, 0 < cache.ttl("web/page") <= 30], [b"host:80", True])
+        same([cache.send("GET", "kv/" + key).headers["X-KV-Pin"] for key in (lock.key, "web/page")],
+             ["true", None])
+
+
+def a_block_holds_up_no_exit_and_a_child_renews_nothing(node):
+    program = f"import cache, lock; lock.Lock(cache.Cache('{node.http}'), 'left').__enter__()"
+    run(node.folder, sys.executable, "-B", "-c", program, PYTHONPATH=str(CLIENTS))
+    with Lock(patient(node.http), "parent") as lock:
+        same(in_child(lambda: [lock.is_held(), renewers(), type(raised(LockLost, lock.renew))])(),
+             [False, [], LockLost])
+        same(lock.is_lost(), False)
+
+
+def tasks_share_a_lock_and_a_rate_limit(node):
+    async def count():
+        async with lock:
+            number = int(await cache.get("tasks") or 0) + 1
+            await lock.set("tasks", str(number))
+            return number, lock.number, await is_allowed(cache, "tasks", 3, 3600)
+
+    async def use():
+        counts, numbers, allowed = zip(*sorted(await asyncio.gather(*(count() for _ in range(5)))))
+        same([counts, numbers, allowed],
+             [(1, 2, 3, 4, 5), tuple(sorted(set(numbers))), (True, True, True, False, False)])
+        same([await lock.acquire(0), await lock.release(), await lock.release()],
+             [True, True, False])
+
+    cache = patient(node.http, kind=AsyncCache)
+    lock = AsyncLock(cache, "tasks")
+    asyncio.run(use())
+
+
+def the_manual_elects_a_leader_and_registers_a_service(node):
+    class Stop(Exception):
+        pass
+
+    def lead(lock):
+        leaders.append(cache.get("lock/leader"))
+        if len(leaders) == 2:
+            raise Stop
+        cache.delete(lock.key)  # The candidate loses the lock, and campaigns again.
+        lock.is_lost()
+
+    async def register(cache):
+        async with cache.watch("lock/web/") as events:
+            task = asyncio.ensure_future(recipes["stay_registered"](cache, "b:80"))
+            same([(await anext(events)).type, await recipes["addresses"](cache)], ["put", ["b:80"]])
+            task.cancel()
+            same([(await anext(events)).type, await recipes["addresses"](cache)], ["delete", []])
+            await asyncio.wait([task])
+
+    cache, leaders, recipes = patient(node.http), [], {"Lock": Lock}
+    page = (CLIENTS.parents[1] / "docs/server/recipes.md").read_text()
+    for heading in ("### Electing a leader", "### A registry of services"):
+        block = page.partition(heading)[2].partition("```python")[2].partition("```")[0]
+        exec(block.replace("kvserver_client", "lock"), recipes)
+    raised(Stop, recipes["campaign"], cache, "a:80", lead)
+    same(leaders, [b"a:80"] * 2)
+    asyncio.run(register(patient(node.http, kind=AsyncCache)))
+
+
+def a_cancelled_task_leaves_no_lock_behind(node):
+    def answer_after_the_cancellation(exchange):
+        has_arrived.set()
+        is_cancelled.wait(PATIENCE)
+        exchange.relay()
+
+    async def cancel(work, moment):
+        task = asyncio.ensure_future(work)
+        await asyncio.to_thread(moment.wait, PATIENCE)
+        task.cancel()
+        await asyncio.wait([task])
+        is_cancelled.set()
+
+    async def hold():
+        async with lock:
+            has_entered.set()
+            await lock.lost.wait()
+
+    has_arrived, is_cancelled, has_entered = (threading.Event() for _ in range(3))
+    with Front(node, answer_after_the_cancellation) as front, \
+            patient(node.http).watch("lock/cancelled") as events:
+        lock = AsyncLock(patient(front.url, kind=AsyncCache), "cancelled", 120)
+        for work, moment in ((lock.acquire, has_arrived), (hold, has_entered)):
+            asyncio.run(cancel(work(), moment))
+            same([next(events).type for _ in range(2)], ["put", "delete"])
+
+
+CASES = [a_block_renews_its_lock_and_a_bare_acquire_does_not,
+         the_check_reads_only_the_clock_and_a_loss_is_final,
+         the_deadline_counts_from_the_first_attempt,
+         a_late_answer_grants_the_lock_only_if_it_is_still_ours, no_call_waits_beyond_the_deadline,
+         a_block_reports_a_loss_unless_it_has_more_to_say,
+         a_hung_block_loses_its_lock_after_the_longest_hold, a_block_outlasts_a_hung_node,
+         acquire_waits_through_an_outage_until_its_timeout, acquire_needs_no_long_poll,
+         a_lock_waits_in_no_queue, a_holder_registers_its_address_and_writes_with_a_ttl,
+         a_block_holds_up_no_exit_and_a_child_renews_nothing, tasks_share_a_lock_and_a_rate_limit,
+         the_manual_elects_a_leader_and_registers_a_service, a_cancelled_task_leaves_no_lock_behind]
+
+
+def main(kvserver, *only):
+    for name in [name for name in os.environ if name.startswith("KV_")]:
+        del os.environ[name]
+    with scratch() as folder, Cluster(kvserver, folder, size=1) as cluster:
+        cluster.found()
+        return run_cases(CASES, cluster.nodes[0], only)
+
+
+if __name__ == "__main__":
+    sys.exit(main(*sys.argv[1:]) if len(sys.argv) > 1 else __doc__)
