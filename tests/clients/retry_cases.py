@@ -13,7 +13,7 @@ import time
 from typing import Iterator
 
 from common import same
-from driving import SHOP, Case, Client, fails, groups, needs
+from driving import SHOP, Case, Client, Failure, fails, groups, needs
 from front import Exchange, Front
 from rig.checks import PATIENCE, expect
 from rig.node import path_of
@@ -206,14 +206,18 @@ def only_a_kvserver_gives_a_result(client: Client) -> None:
     calls = [("get", "no", "get", b"key"), ("get", "unknown", "set", b"key", b"1", None),
              ("get", "unknown", "delete", b"key"), ("cas", "unknown", "cas", b"key", b"1", 0),
              ("cas", "unknown", "touch", b"key", 60), ("watch", "no", "watch", b"", 1, 1)]
+    retries = client.name != "kvctl"  # kvctl refuses such an address as a wrong setting.
     with Front(client.node, answer_as_a_web_server) as foreign, Front(client.node) as good:
-        for status in (200, 404, 410, 412):
+        for status in (200, 404, 410, 412) if retries else (200, 404):
             for ability, applied, *call in calls:
                 if client.has(ability):
                     client.open(foreign.url, patience=0, timeout=PATIENCE)
-                    fails(client(*call), 0, None, applied, b"kvserver")
-            client.open(foreign.url, good.url)
-            same(client("incr", b"%d" % status, 7, None), [7])
+                    expect(isinstance(answer := client(*call), Failure), f"it gives {answer}")
+                    if retries:
+                        fails(answer, 0, None, applied, b"kvserver")
+            if retries:
+                client.open(foreign.url, good.url)
+                same(client("incr", b"%d" % status, 7, None), [7])
 
 
 def a_deadline_may_be_below_a_second(client: Client) -> None:
