@@ -88,7 +88,8 @@ Family scenarios() {
 std::vector<Family> listed() {
   return {
       {"",
-       {"a fault begins in a quiet group",
+       {"a deadline in a calm cluster",
+        "a fault begins in a quiet group",
         "a peer waits for a fresh snapshot",
         "a window grows",
         "allocation fails",

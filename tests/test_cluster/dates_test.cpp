@@ -161,6 +161,21 @@ TEST_CASE("a dump that drops keys by a deadline from the client's clock is found
   CHECK_THAT(found, cause);
 }
 
+TEST_CASE("an on_time() that reads the wall clock is found", "[dates]") {
+  struct Sweeping final : Cache {
+    using Cache::Cache;
+    std::optional<raft::Deadline> next_deadline() const override {
+      if (!ends.contains('a')) return std::nullopt;
+      return raft::Deadline({ends.at('a') * 1ms}, 1);
+    }
+    void on_time(const raft::AppliedEntry&) override {
+      ends.erase('a');
+      log_time = wall_millis();
+    }
+  };
+  check_reports(subject_of<Sweeping>(), Contains("Likely cause: on_time() reads the wall clock"));
+}
+
 TEST_CASE("a dump may contain the date if the machine has a digest", "[dates]") {
   check_reports(subject_of<StampedCache>(), Contains("Likely cause: save() reads the wall clock") &&
                                                 Contains("override capture_for_digest()") &&

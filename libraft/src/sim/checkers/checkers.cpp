@@ -328,7 +328,8 @@ WatchedNode::Traffic Checkers::traffic(NodeId from, NodeId to) const {
 
 std::optional<std::uint64_t> Checkers::executed(Index index) const {
   const auto found = ghost_.effects.find(index);
-  return found == ghost_.effects.end() ? std::nullopt : std::optional(found->second.command);
+  if (found == ghost_.effects.end() || ghost_.told.contains(index)) return std::nullopt;
+  return found->second.command;
 }
 
 }  // namespace raft::sim

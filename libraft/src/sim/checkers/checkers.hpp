@@ -96,6 +96,12 @@ class Checkers {
   void put_off(Index index) { ghost_.put_off.insert(index); }
   /// It is about to be given a command that was proposed for version `needed` of the machine.
   void version(NodeId node, const AppliedEntry& entry, std::uint32_t needed);
+  /// The machine, which names `deadline`, is about to get apply() or on_time() for the entry.
+  void advances(NodeId node, const AppliedEntry& entry, const std::optional<Deadline>& deadline);
+  /// The machine's on_time() has returned.
+  void told(NodeId node, const AppliedEntry& entry);
+  /// What next_deadline() returns for the state at the index.
+  void deadline(NodeId node, Index index, const std::optional<Deadline>& deadline);
   /// A digest of its whole state, behind the command at the index.
   void state(NodeId node, Index index, std::uint64_t digest);
   /// What one of the user's reads gave behind the command at the index: the same read on all nodes.

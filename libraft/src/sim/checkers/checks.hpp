@@ -91,7 +91,7 @@ bool lacks_commands(const Ghost& ghost, Index applied, Index upto);
 /// The answer to a client's read, which began when so much was committed.
 void check_read(Ghost& ghost, NodeId node, Index committed, Index applied, Index read_index);
 
-// --- machines.cpp: the users' state machines (C5, C6, C7, D6, D8, P3, P4).
+// --- machines.cpp: the users' state machines (C5, C6, C7, D6, D8, P3, P4, W1).
 
 void check_applied(Ghost& ghost, WatchedNode& node, Index index, std::uint64_t command,
                    std::uint64_t reply);

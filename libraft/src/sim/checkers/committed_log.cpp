@@ -34,6 +34,8 @@ void CommittedLog::append(const Entry& entry, Place place, Term by, MembershipPt
   RAFT_ASSERT(entry.index == last().next());
   CommittedEntry added{place, by, std::move(under), entry.time};
   added.plain = entries_.empty() ? 0 : entries_.back().plain;
+  // The entries that a founding snapshot stands for have no chain, and were never applied.
+  added.is_noop = place.chain != 0 && std::holds_alternative<Noop>(entry.body);
   if (const Command* command = entry.command()) {
     added.command = fingerprint(*command);
     if (command->client.empty()) {

@@ -23,6 +23,7 @@ struct CommittedEntry {
   std::uint64_t command = 0;  ///< Fingerprint of what the client sent; 0: no command.
   std::uint64_t session = 0;  ///< Fingerprint of client and sequence; 0: without a session.
   std::uint64_t plain = 0;    ///< Commands without a session up to here: all are executed.
+  bool is_noop = false;
 };
 
 class CommittedLog {

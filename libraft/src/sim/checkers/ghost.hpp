@@ -129,7 +129,10 @@ struct Ghost {
     std::uint64_t reply;
     std::uint64_t remembered = reply;
   };
-  std::map<Index, Effect> effects;
+  std::map<Index, Effect> effects;  ///< Of apply() and of on_time().
+  /// Whether the first machine that passed each no-op entry was told the time there.
+  std::map<Index, bool> told;
+  std::map<Index, std::optional<LogTime>> deadlines;  ///< Of the state at each index.
   std::map<std::uint64_t, std::set<Index>> executed;  ///< Where each session's request ran.
   std::set<Index> put_off;                            ///< Where a command was refused for now.
   std::map<Index, std::uint64_t> states;

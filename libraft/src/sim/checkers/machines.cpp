@@ -1,7 +1,9 @@
 #include <algorithm>
 
 #include <libraft/detail/phrases.hpp>
+#include "sim/checkers/checkers.hpp"
 #include "sim/checkers/checks.hpp"
+#include "sim/checkers/deadline.hpp"
 
 namespace raft::sim {
 namespace {
@@ -55,6 +57,44 @@ void check_applied(Ghost& ghost, WatchedNode& node, Index index, std::uint64_t c
     ghost.report.violated("D8", "the machine of " + node_name(node.id) +
                                     " gives another reply at " + to_string(index));
   }
+}
+
+// W1: a machine is told the time at exactly those no-op entries at which its deadline is in force.
+void Checkers::advances(NodeId node, const AppliedEntry& entry,
+                        const std::optional<Deadline>& deadline) {
+  catch_up_to(entry.index);
+  const Index last = std::min(entry.index, committed());
+  for (Index index = watched(node).machine.next(); index <= last; index = index.next()) {
+    if (!log().at(index)->is_noop) continue;
+    const bool is_told = index == entry.index;
+    const bool agrees = ghost_.told.emplace(index, is_told).first->second == is_told;
+    const bool is_right =
+        is_told == is_in_force(deadline, log().membership_at(index).membership->version);
+    if (is_right && agrees) continue;
+    violated(is_right ? "D8" : "W1", "the machine of " + node_name(node) +
+                                         (is_told ? " is" : " is not") + " told the time at " +
+                                         to_string(index) + (is_right ? ", unlike another" : ""));
+  }
+}
+
+void Checkers::told(NodeId node, const AppliedEntry& entry) {
+  applied(node, entry.index, 0, 0);
+  const CommittedEntry* const logged = log().at(entry.index);
+  if (logged == nullptr) return;  // Reported as C6.
+  if (logged->is_noop && logged->time == entry.time && logged->place.term == entry.term &&
+      entry.command.empty()) {
+    return;
+  }
+  violated("W1", "on_time() of " + node_name(node) + " gets something other than the no-op at " +
+                     to_string(entry.index));
+}
+
+void Checkers::deadline(NodeId node, Index index, const std::optional<Deadline>& deadline) {
+  const MembershipPtr members = log().membership_at(index).membership;
+  const auto time = compared_time(deadline, members ? members->version : ClusterVersion{});
+  if (ghost_.deadlines.emplace(index, time).first->second == time) return;
+  violated("D8",
+           "the machine of " + node_name(node) + " names another deadline at " + to_string(index));
 }
 
 void check_state(Ghost& ghost, const WatchedNode& node, Index index, std::uint64_t digest,

@@ -42,7 +42,7 @@ void check_lease(Ghost& ghost, const WatchedNode& node, const Sight& now) {
   }
 }
 
-// A machine only knows of the commands that it has executed: behind the last one there may be
+// A machine only knows of its calls of apply() and on_time(): behind the last one there may be
 // no-ops, memberships, and retries of what was executed before.
 bool lacks_commands(const Ghost& ghost, Index applied, Index upto) {
   if (applied >= upto) return false;

@@ -1,7 +1,6 @@
 #include "sim/explain/example_text.hpp"
 
 #include <algorithm>
-#include <chrono>
 #include <utility>
 #include <vector>
 
@@ -15,13 +14,6 @@ constexpr std::size_t context_bytes = 40;
 
 std::string right_aligned(const std::string& text, std::size_t width) {
   return std::string(width - std::min(width, text.size()), ' ') + text;
-}
-
-/// Formats the time as in "12.034 s".
-std::string seconds_text(LogTime time) {
-  const auto millis = std::chrono::floor<std::chrono::milliseconds>(time.since_founding).count();
-  return std::to_string(millis / 1000) + "." + std::to_string(1000 + millis % 1000).substr(1) +
-         " s";
 }
 
 class ExampleText {
@@ -92,6 +84,8 @@ class ExampleText {
         return "  A and B answer the same Subject::read differently:\n" + both("A", "B");
       case Kind::read_changes_state:
         return "  Subject::read changes the state:\n" + both("before", "after ");
+      case Kind::deadlines_differ:
+        return "  next_deadline() gives different results:\n" + both("A", "B");
       default:
         return "  A and B now have different states:\n" + both("A", "B");
     }
@@ -130,6 +124,9 @@ class ExampleText {
   bool is_flaky() const { return reduced_.failed_reruns < reduced_.reruns; }
   bool ends_with_command() const {
     return !result_.steps.empty() && result_.steps.back().command != nullptr;
+  }
+  bool ends_with_time() const {
+    return ends_with_command() && result_.steps.back().command->is_time();
   }
   std::string save_call() const { return subject_.durable_machine ? "capture()" : "save()"; }
   std::string load_call() const { return subject_.durable_machine ? "restore()" : "load()"; }
@@ -181,6 +178,7 @@ class ExampleText {
     }
     if (reduced_.needs_two_dates) return cause_in_wall_clock();
     if (is_flaky()) return cause_outside_the_log();
+    if (result_.kind == Kind::deadlines_differ) return cause_in_deadline();
     switch (example_.route) {
       case Route::absent:
         return cause_in_one_machine();
@@ -205,11 +203,31 @@ class ExampleText {
       return "apply()" + reads +
              "  Use entry.time, or let the client put the time into the command.";
     }
+    if (result_.clock_readers.contains("on_time()")) {
+      return "on_time()" + reads + "  Use entry.time.";
+    }
     std::string calls;
     for (const std::string& call : result_.clock_readers) {
       calls.append(calls.empty() ? "" : " or ").append(call);
     }
     return calls + reads + "  Use the entry.time of the last command instead." + digest_hint();
+  }
+
+  std::string cause_in_deadline() const {
+    if (has_two_releases()) {
+      return "the new release names a deadline that the earlier one does not know.\n"
+             "  Give the Deadline the machine version of the new release.";
+    }
+    switch (example_.route) {
+      case Route::loads:
+        return "next_deadline() uses a field that " + load_call() + " does not rebuild.";
+      case Route::reopens:
+        return "next_deadline() uses a field that the constructor does not rebuild.";
+      case Route::commits_once:
+        return "next_deadline() misses the changes that are staged and not yet committed.";
+      default:
+        return cause_outside_the_log();
+    }
   }
 
   std::string cause_in_reopening() const {
@@ -233,6 +251,10 @@ class ExampleText {
       return "a fresh machine fails already, so look at its initial values and at " + result_.call +
              ".";
     }
+    if (result_.kind == Kind::failed_check && ends_with_time()) {
+      return "on_time() breaks your invariant. libraft may call it before or after the deadline.";
+    }
+    if (result_.call == "on_time()") return "on_time() throws, which would stop every replica.";
     if (result_.kind == Kind::failed_check && !reduced_.parents.empty()) {
       return "the clients' protocol or apply() breaks your invariant.\n"
              "  A reply may be out of date when the command that follows from it is applied.";
@@ -262,6 +284,9 @@ class ExampleText {
     const std::string format = "it saves a new format before apply() has seen the new version.";
     if (!ends_with_command()) return "the new release starts with another state, or\n  " + format;
     const std::string version = std::to_string(result_.steps.back().command->version.machine);
+    if (ends_with_time()) {
+      return "the new release changes what on_time() does in version " + version + ".";
+    }
     if (result_.kind == Kind::states_differ) {
       return "the new release changes what a command of version " + version + " does, or\n  " +
              format;

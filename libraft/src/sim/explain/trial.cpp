@@ -12,6 +12,7 @@
 #include "sandbox/date.hpp"
 #include "sandbox/folder.hpp"
 #include "sandbox/wait.hpp"
+#include "sim/checkers/deadline.hpp"
 #include "sim/faults/releases.hpp"
 #include "sim/machine/observed_machine.hpp"
 
@@ -22,6 +23,11 @@ constexpr std::chrono::seconds closing_patience{30};
 /// The nodes whose wall clocks the machines A and B read.
 constexpr NodeId clock_of_a{1};
 constexpr NodeId clock_of_b{2};
+
+std::string deadline_text(const std::optional<LogTime>& time) {
+  if (!time) return "none";
+  return seconds_text(*time) + " (" + std::to_string(time->since_founding.count()) + " ns)";
+}
 
 /// One machine of a trial. Its functions throw if the user's code fails, and TrialResult::call then
 /// names the call that has failed.
@@ -71,10 +77,19 @@ class FreshMachine {
   Bytes apply(const RecordedCommand& command) {
     result_.steps.push_back({name_, &command});
     applied_ = last_command_ = command.index;
+    if (command.is_time()) {
+      result_.steps.back().reply = tell_time(command) ? "" : "not called: there is no deadline";
+      return {};
+    }
     const Bytes& reply = result_.steps.back().reply.emplace(
         call("apply()", [&] { return machine_->apply(command.entry()); }));
     const auto remember = [&] { return machine_->reply_to_remember(command.entry(), reply); };
     return result_.steps.back().remembered = call("reply_to_remember()", remember);
+  }
+
+  /// The deadline by which the simulated cluster compares replicas, as text.
+  std::string deadline(ClusterVersion version) {
+    return deadline_text(compared_time(next_deadline(), version));
   }
 
   void commit() {
@@ -125,6 +140,16 @@ class FreshMachine {
   }
 
  private:
+  std::optional<Deadline> next_deadline() {
+    return call("next_deadline()", [&] { return machine_->next_deadline(); });
+  }
+  /// Calls on_time() if a replica would, and returns whether it has.
+  bool tell_time(const RecordedCommand& command) {
+    return is_in_force(next_deadline(), command.version) && call("on_time()", [&] {
+             machine_->on_time(command.entry());
+             return true;
+           });
+  }
   /// Runs the user's code under this machine's date.
   template <class Function>
   std::invoke_result_t<Function> call(const char* what, const Function& function,
@@ -207,6 +232,7 @@ class ExampleRun {
   void apply(const RecordedCommand& command) {
     ++result_.commands_used;
     last_ = command.index;
+    version_ = command.version;
     const Bytes remembered_by_a = a_->apply(command);
     a_->commit();
     const bool b_waits =
@@ -220,6 +246,7 @@ class ExampleRun {
     const bool b_commits = example_.route != Route::commits_once;
     if (b_commits) b_->commit();
     inspect(b_commits);
+    if (!b_commits) inspect_deadlines(true);
   }
 
   /// Makes machine B load a snapshot or reopen its store. Only the first call has an effect.
@@ -252,6 +279,17 @@ class ExampleRun {
 
   /// Checks machine A. `with_b` includes B, which must have committed the same commands as A.
   void inspect(bool with_b) {
+    inspect_states(with_b);
+    inspect_deadlines(with_b);
+  }
+
+  void inspect_deadlines(bool with_b) {
+    if (symptom_ == Symptom::failed_check || result_.has_failed()) return;
+    const std::string of_a = a_->deadline(version_);
+    if (with_b) compare(Kind::deadlines_differ, of_a, b_->deadline(version_));
+  }
+
+  void inspect_states(bool with_b) {
     if (symptom_ != Symptom::difference && subject_.check) {
       check(*a_);
       if (with_b) check(*b_);
@@ -301,7 +339,8 @@ class ExampleRun {
   TrialResult result_;
   std::optional<FreshMachine> a_;
   std::optional<FreshMachine> b_;
-  Index last_;  ///< The index of the last command applied.
+  Index last_;              ///< The index of the last command applied.
+  ClusterVersion version_;  ///< Of that command.
   bool has_stepped_ = false;
 };
 
@@ -354,6 +393,12 @@ TrialResult run_trial(const Example& example, Symptom symptom, const Subject& su
   return ExampleRun(example, symptom, subject).run();
 }
 
+std::string seconds_text(LogTime time) {
+  const auto millis = std::chrono::floor<std::chrono::milliseconds>(time.since_founding).count();
+  return std::to_string(millis / 1000) + "." + std::to_string(1000 + millis % 1000).substr(1) +
+         " s";
+}
+
 Example example_of_all(const Transcript& transcript) {
   Example example;
   for (const auto& [index, command] : transcript.commands) example.commands.push_back(&command);
@@ -378,12 +423,15 @@ std::optional<std::string> check_loading(const SavedState& saved, const Subject&
     std::optional<sandbox::Date> date(date_on(clock_of_a, saved.last));
     const Bytes state = subject.digest ? subject.digest(saved.machine)
                                        : read_all(*saved.machine.capture_for_digest()).value();
+    const ClusterVersion version{.machine = subject.machine_version - (saved.is_earlier ? 1 : 0)};
+    const std::optional<LogTime> deadline = compared_time(saved.machine.next_deadline(), version);
     date.reset();
     FreshMachine fresh('B', saved.is_earlier, subject, result);
     fresh.open();
     fresh.load(snapshot, saved.last, saved.last, saved.meta);
-    if (fresh.state() == state) return std::nullopt;
-    return "has another state";
+    if (fresh.state() != state) return "has another state";
+    if (fresh.deadline(version) != deadline_text(deadline)) return "names another deadline";
+    return std::nullopt;
   } catch (const std::exception& error) {
     return "fails in " + result.call + ": " + error.what();
   }

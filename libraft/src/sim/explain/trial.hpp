@@ -48,6 +48,7 @@ struct TrialResult {
     states_differ,
     reads_differ,
     read_changes_state,
+    deadlines_differ,
   };
   /// One action of machine A or B during the trial, such as applying a command.
   struct Step {
@@ -64,8 +65,8 @@ struct TrialResult {
   char machine = 'A';             ///< The machine that was called last.
   std::string call{};             ///< The name of the last call, such as "apply()".
   std::string text{};             ///< The message of the failed check or the exception.
-  /// If a comparison failed, `first` is A's reply, state or read result, and `second` is B's. For
-  /// Kind::read_changes_state, they are A's state before and after the read.
+  /// If a comparison failed, `first` is A's reply, state, deadline or read result, and `second` is
+  /// B's. For Kind::read_changes_state, they are A's state before and after the read.
   Bytes first{};
   Bytes second{};
   bool is_newer_format = false;           ///< The exception is a NewerFormat.
@@ -75,6 +76,9 @@ struct TrialResult {
 };
 
 TrialResult run_trial(const Example& example, Symptom symptom, const Subject& subject);
+
+/// Formats the time as in "12.034 s".
+std::string seconds_text(LogTime time);
 
 /// Returns an example that runs all commands of the transcript on machine A only.
 Example example_of_all(const Transcript& transcript);

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "sim/machine/own_command.hpp"
 #include "util/printable.hpp"
 
 namespace raft::sim {
@@ -45,9 +46,14 @@ void Comparison::reopened(NodeId node, Index index) {
 void Comparison::executed(NodeId node, const AppliedEntry& entry, const Bytes& reply,
                           const std::optional<Bytes>& state, bool read_clock) {
   if (!difference_.empty()) return;
+  const bool is_time = entry.command == time_call;
+  const std::string at = " at " + to_string(entry.index);
   const std::string command =
-      "the command " + in_quotes(entry.command) + " at " + to_string(entry.index);
-  if (read_clock) clock_reader_ = command;
+      (is_time ? "on_time()" : "the command " + in_quotes(entry.command)) + at;
+  if (read_clock) {
+    clock_reader_ = is_time ? "on_time() has read the wall clock, last" + at
+                            : "apply() has read the wall clock, last for " + command;
+  }
   if (!state) staged_[node] += indented(command);
   const Seen& first = replies_.emplace(entry.index, Seen{node, reply}).first->second;
   std::string lines;
@@ -83,7 +89,7 @@ std::string Comparison::cause() const {
       indented("so apply() uses something that is not the same everywhere,") +
       indented("or a part of the state is lost when it is saved and read again");
   if (clock_reader_.empty()) return general;
-  return general + indented("apply() has read the wall clock, last for " + clock_reader_) +
+  return general + indented(clock_reader_) +
          indented(
              "each node has another date here: if the date counts, put the time into the command");
 }

@@ -61,7 +61,7 @@ class Comparison {
   std::map<NodeId, std::string> origins_;  ///< How each machine came to its state.
   /// The commands that each durable machine has applied since its last commit, a line each.
   std::map<NodeId, std::string> staged_;
-  std::string clock_reader_;  ///< The last command whose apply() read the wall clock.
+  std::string clock_reader_;  ///< Says which call has last read the wall clock.
   std::string difference_;
 };
 

@@ -58,14 +58,16 @@ class FaultyMachine::Port : public Base {
     named("expect()", [&] { inner_.expect(commands); });
   }
   Bytes apply(const AppliedEntry& entry) override {
-    owner_.begin("apply", {State::whole, State::staged});
-    owner_.require(std::exchange(owner_.reached_, entry.index) < entry.index,
-                   "applies an entry that the state covers");
-    owner_.require(std::exchange(owner_.time_, entry.time) <= entry.time, "lets the time fall");
-    owner_.throw_if_due(MachineCall::apply);
-    const MachineCosts& costs = owner_.node_.machine_faults.costs;
-    if (entry.index.value % costs.of_every == 0) owner_.spent_ += costs.command;
+    advance("apply", entry);
     return named("apply()", [&] { return inner_.apply(entry); });
+  }
+  std::optional<Deadline> next_deadline() const override {
+    owner_.allow("next_deadline", {State::whole, State::staged});
+    return named("next_deadline()", [&] { return inner_.next_deadline(); });
+  }
+  void on_time(const AppliedEntry& entry) override {
+    advance("on_time", entry);
+    named("on_time()", [&] { inner_.on_time(entry); });
   }
   std::unique_ptr<SnapshotReader> capture() override {
     owner_.begin("capture", {State::whole});
@@ -95,6 +97,16 @@ class FaultyMachine::Port : public Base {
   bool may_block() const override { return inner_.may_block(); }
 
  protected:
+  /// Checks the entry of apply() or on_time(), and injects the faults that both calls share.
+  void advance(const char* call, const AppliedEntry& entry) {
+    owner_.begin(call, {State::whole, State::staged});
+    owner_.require(std::exchange(owner_.reached_, entry.index) < entry.index,
+                   "applies an entry that the state covers");
+    owner_.require(std::exchange(owner_.time_, entry.time) <= entry.time, "lets the time fall");
+    owner_.throw_if_due(MachineCall::apply);
+    const MachineCosts& costs = owner_.node_.machine_faults.costs;
+    if (entry.index.value % costs.of_every == 0) owner_.spent_ += costs.command;
+  }
   /// Makes the call, and notes its name for the report if it throws.
   template <class Call>
   auto named(const char* name, Call call) const {
@@ -238,13 +250,17 @@ void FaultyMachine::is_read() {
 }
 
 void FaultyMachine::begin(const char* call, std::initializer_list<State> allowed) {
+  ++calls_;
+  allow(call, allowed);
+}
+
+void FaultyMachine::allow(const char* call, std::initializer_list<State> allowed) {
   constexpr std::array situations = {"without a reason",
                                      "while a commit waits for space",
                                      "after a restore has failed halfway",
                                      "after quarantine_state",
                                      "before on_restored",
                                      "after the machine has failed"};
-  ++calls_;
   if (std::ranges::find(allowed, state_) != allowed.end()) return;
   require(false,
           std::string("calls ") + call + " " + situations.at(static_cast<std::size_t>(state_)));

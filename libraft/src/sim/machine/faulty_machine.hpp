@@ -50,6 +50,7 @@ class FaultyMachine {
   };
 
   void begin(const char* call, std::initializer_list<State> allowed);
+  void allow(const char* call, std::initializer_list<State> allowed);
   void require(bool is_so, std::string_view what);
   bool is_due(MachineCall call);
   void throw_if_due(MachineCall call);

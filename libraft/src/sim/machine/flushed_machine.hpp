@@ -56,6 +56,11 @@ class FlushedMachine final : public DurableStateMachine {
     is_staged_ = true;
     return machine_.apply(entry);
   }
+  std::optional<Deadline> next_deadline() const override { return machine_.next_deadline(); }
+  void on_time(const AppliedEntry& entry) override {
+    is_staged_ = true;
+    machine_.on_time(entry);
+  }
   std::unique_ptr<SnapshotReader> capture() override { return machine_.capture(); }
   std::unique_ptr<SnapshotReader> capture_for_digest() override {
     return machine_.capture_for_digest();

@@ -82,9 +82,7 @@ Bytes ObservedMachine::apply(const AppliedEntry& entry) {
   const std::uint64_t command = digest_of(entry.command);
   const bool is_own = is_own_command(entry.command);
   if (!is_own) recorder_.applies(entry);
-  checkers_.version(node_, entry,
-                    subject_.version_of && !is_own ? subject_.version_of(entry.command) : 1);
-  is_staged_ = static_cast<bool>(subject_.durable_machine);
+  before_call(entry, subject_.version_of && !is_own ? subject_.version_of(entry.command) : 1);
   Bytes reply;
   bool read_clock = false;
   if (is_own) {
@@ -95,20 +93,61 @@ Bytes ObservedMachine::apply(const AppliedEntry& entry) {
     read_clock = date.was_read();
   }
   if (!is_own) recorder_.replied(entry, reply);
-  applied_ = entry.index;
   executions_.emplace(command, entry.index);
   checkers_.applied(node_, entry.index, command, digest_of(reply));
   if (!is_own && subject_.next_attempt && subject_.next_attempt(entry.command, reply)) {
     checkers_.put_off(entry.index);
   }
+  after_call(entry, reply, read_clock);
+  return reply;
+}
+
+std::optional<Deadline> ObservedMachine::next_deadline() const {
+  const sandbox::Date date = own_date();
+  deadline_ = machine_->next_deadline();
+  if (deadline_ && deadline_->machine_version > subject_.machine_version) {
+    checkers_.violated(
+        "settings", "next_deadline() names version " + std::to_string(deadline_->machine_version) +
+                        ", so on_time() would never run: raise Subject::machine_version");
+  }
+  checkers_.deadline(node_, applied_, deadline_);
+  return deadline_;
+}
+
+void ObservedMachine::on_time(const AppliedEntry& entry) {
+  AppliedEntry recorded = entry;
+  recorded.command = time_call;
+  recorder_.applies(recorded);
+  before_call(entry, 1);
+  bool read_clock = false;
+  {
+    const sandbox::Date date(date_on(node_, entry.index));
+    machine_->on_time(entry);
+    read_clock = date.was_read();
+  }
+  recorder_.replied(recorded, {});
+  checkers_.told(node_, entry);
+  after_call(recorded, {}, read_clock);
+}
+
+void ObservedMachine::before_call(const AppliedEntry& entry, std::uint32_t needed_version) {
+  checkers_.version(node_, entry, needed_version);
+  checkers_.advances(node_, entry, next_deadline());
+  is_staged_ = static_cast<bool>(subject_.durable_machine);
+}
+
+void ObservedMachine::after_call(const AppliedEntry& entry, const Bytes& reply, bool read_clock) {
+  applied_ = entry.index;
   if (comparison_ != nullptr) {
     const auto shown = is_staged_ ? std::nullopt : std::optional(state());
     comparison_->executed(node_, entry, reply, shown, read_clock);
   }
-  if (is_staged_) return reply;
-  if (!is_own) check();
-  if (entry.index.value % compared_every == 0) compare_state();
-  return reply;
+  if (!is_staged_) {
+    const bool is_time = entry.command == time_call;
+    if (is_time || !is_own_command(entry.command)) check();
+    if (is_time || entry.index.value % compared_every == 0) compare_state();
+  }
+  next_deadline();  // Compares it with that of the other nodes.
 }
 
 void ObservedMachine::reopened(Index command) {
@@ -233,6 +272,7 @@ Result<void> ObservedMachine::restore_by(
 void ObservedMachine::on_restored(Index last) {
   if (damage_ != nullptr) damage_->is_unreadable = false;
   machine_->on_restored(last);
+  next_deadline();  // Compares it with that of the machine which took the snapshot.
 }
 
 std::unique_ptr<SnapshotReader> ObservedMachine::capture_for_digest() {

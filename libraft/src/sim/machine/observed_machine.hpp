@@ -39,8 +39,10 @@ class ObservedMachine final : public StateMachine {
 
   StateMachine& inner() { return *machine_; }
   const StateMachine& inner() const { return *machine_; }
-  /// Of the last command that is in the state.
+  /// Of the last call of apply() or on_time() that is in the state.
   Index applied() const { return applied_; }
+  /// What next_deadline() has last returned. Makes no call of the machine.
+  const std::optional<Deadline>& last_deadline() const { return deadline_; }
   /// Gives the thread this node's date while the result lives.
   sandbox::Date own_date() const { return sandbox::Date(date_on(node_, applied_)); }
   /// Compares the state with that of every other node that was at the same command.
@@ -71,6 +73,8 @@ class ObservedMachine final : public StateMachine {
 
   void expect(std::span<const BytesView> commands) override;
   Bytes apply(const AppliedEntry& entry) override;
+  std::optional<Deadline> next_deadline() const override;
+  void on_time(const AppliedEntry& entry) override;
   std::unique_ptr<SnapshotReader> capture() override;
   std::unique_ptr<SnapshotReader> capture_for_digest() override;
   Bytes reply_to_remember(const AppliedEntry& entry, BytesView reply) const override;
@@ -81,6 +85,8 @@ class ObservedMachine final : public StateMachine {
 
  private:
   Bytes whole(const std::unique_ptr<SnapshotReader>& view);
+  void before_call(const AppliedEntry& entry, std::uint32_t needed_version);
+  void after_call(const AppliedEntry& entry, const Bytes& reply, bool read_clock);
   void check();
   void read_something();
   void compare_state();
@@ -94,6 +100,7 @@ class ObservedMachine final : public StateMachine {
   const std::optional<bool> may_block_;  ///< Absent: as the machine says.
   Damage* damage_ = nullptr;
   Index applied_;
+  mutable std::optional<Deadline> deadline_;
   std::uint64_t flaw_ = 0;
   bool is_staged_ = false;  ///< A durable machine has applied commands since its last commit.
   std::unique_ptr<StateMachine> machine_;

@@ -21,4 +21,7 @@ inline Bytes own_command(std::uint64_t number, std::size_t bytes = 0) {
 
 inline bool is_own_command(BytesView command) { return command.starts_with(own_command_mark); }
 
+/// Stands for a call of on_time() in a list of commands.
+inline constexpr BytesView time_call = "\xff(simulator) on_time()";
+
 }  // namespace raft::sim

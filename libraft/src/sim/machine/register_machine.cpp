@@ -1,5 +1,7 @@
 #include "sim/machine/register_machine.hpp"
 
+#include <algorithm>
+#include <chrono>
 #include <string>
 #include <utility>
 
@@ -9,12 +11,16 @@ namespace raft::sim {
 namespace {
 
 constexpr std::uint64_t keys = 5;
+const Bytes alarm_key = "alarm";
+const Bytes told_key = "told";  ///< The time of the last on_time().
+/// An alarm may be so far away that an idle group falls asleep before it.
+constexpr std::uint64_t alarm_millis_max = 3000;
 
 /// The first byte of a command. All kinds set a value, but version 1 knows only the first.
 enum class CommandKind : std::uint8_t {
   of_version_1,
-  of_version_2,
-  undeclared,  ///< Of version 2, but proposed without saying so.
+  of_version_2,  ///< Also sets the alarm.
+  undeclared,    ///< Of version 2, but proposed without saying so.
 };
 
 CommandKind kind_of_command(BytesView command) {
@@ -58,7 +64,35 @@ Bytes RegisterMachine::apply(const AppliedEntry& entry) {
   }
   std::optional<Registers::Set> set = decode(entry.command);
   if (!set) return "not a command";
+  if (kind_of_command(entry.command) == CommandKind::of_version_2) set_alarm(entry);
   return std::exchange(values_[set->key], std::move(set->value));
+}
+
+/// The earlier of two alarms counts.
+void RegisterMachine::set_alarm(const AppliedEntry& entry) {
+  const std::chrono::milliseconds delay(entry.index.value * 7919 % alarm_millis_max);
+  Duration::rep due = (entry.time.since_founding + delay).count();
+  if (const auto earlier = value_of(alarm_key)) {
+    due = std::min<Duration::rep>(due, std::stoll(*earlier));
+  }
+  values_[alarm_key] = std::to_string(due);
+}
+
+std::optional<Deadline> RegisterMachine::next_deadline() const {
+  if (version_ < 2 || values_.empty()) return std::nullopt;
+  // A state of version 1 has a deadline too, which must wait for the version to rise.
+  if (!values_.contains(told_key)) return Deadline(LogTime{}, 2);
+  const std::optional<Bytes> alarm = value_of(alarm_key);
+  if (!alarm) return std::nullopt;
+  return Deadline(LogTime{Duration(std::stoll(*alarm))}, 2);
+}
+
+void RegisterMachine::on_time(const AppliedEntry& entry) {
+  const bool is_due = next_deadline().value().time <= entry.time;
+  const bool is_first = !values_.contains(told_key);
+  values_[told_key] = std::to_string(entry.time.since_founding.count());
+  // Some alarms stay, so that their deadline does not advance.
+  if (is_due && !is_first && entry.index.value % 4 != 0) values_.erase(alarm_key);
 }
 
 std::unique_ptr<SnapshotReader> RegisterMachine::capture() {

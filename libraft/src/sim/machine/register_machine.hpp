@@ -1,4 +1,5 @@
-// Named values, each set as a whole: the machine of the command raft-sim.
+// Named values, each set as a whole: the machine of the command raft-sim. From version 2 on it also
+// has an alarm, which it keeps among its values.
 #pragma once
 
 #include <map>
@@ -22,12 +23,16 @@ class RegisterMachine final : public StateMachine {
 
   /// A reply is the value that was there before.
   Bytes apply(const AppliedEntry& entry) override;
+  std::optional<Deadline> next_deadline() const override;
+  void on_time(const AppliedEntry& entry) override;
   std::unique_ptr<SnapshotReader> capture() override;
   Result<void> restore(SnapshotReader& snapshot) override;
 
   std::optional<Bytes> value_of(const Bytes& key) const;
 
  private:
+  void set_alarm(const AppliedEntry& entry);
+
   const std::uint32_t version_;
   std::map<Bytes, Bytes> values_;
 };

@@ -74,6 +74,11 @@ Bytes StoredMachine::apply(const AppliedEntry& entry) {
   return observed_.apply(entry);
 }
 
+void StoredMachine::on_time(const AppliedEntry& entry) {
+  if (store_.fills) staged_.emplace_back(entry, time_call);
+  observed_.on_time(entry);
+}
+
 Result<std::vector<MetaRecord>> StoredMachine::load_meta() {
   if (store_.commits.empty()) store_.commits[Index{}].state = observed_.state();
   const auto opened = checks_.check_opened(machine_, {.when = "a restart",
@@ -113,8 +118,12 @@ Result<void> StoredMachine::commit(Index applied, std::span<const MetaRecord> me
   const auto staged = std::exchange(staged_, {});
   const auto apply_staged = [&](DurableStateMachine& second) {
     for (auto [entry, command] : staged) {
-      entry.command = command;
-      second.apply(entry);
+      if (command == time_call) {
+        second.on_time(entry);
+      } else {
+        entry.command = command;
+        second.apply(entry);
+      }
     }
   };
   if (image) {

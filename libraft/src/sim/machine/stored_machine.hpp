@@ -72,6 +72,8 @@ class StoredMachine final : public DurableStateMachine {
 
   void expect(std::span<const BytesView> commands) override { observed_.expect(commands); }
   Bytes apply(const AppliedEntry& entry) override;
+  std::optional<Deadline> next_deadline() const override { return observed_.next_deadline(); }
+  void on_time(const AppliedEntry& entry) override;
   std::unique_ptr<SnapshotReader> capture() override;
   std::unique_ptr<SnapshotReader> capture_for_digest() override {
     return observed_.capture_for_digest();
@@ -82,7 +84,7 @@ class StoredMachine final : public DurableStateMachine {
   bool applies_again(const AppliedEntry& entry, BytesView remembered) const override {
     return observed_.applies_again(entry, remembered);
   }
-  void on_restored(Index last) override { machine_.on_restored(last); }
+  void on_restored(Index last) override { observed_.on_restored(last); }
   bool has_prior_state() const override {
     return store_.promised == Index{} && machine_.has_prior_state();
   }
@@ -135,8 +137,8 @@ class StoredMachine final : public DurableStateMachine {
   const StoreChecks checks_;
   Index committed_;  ///< The applied index passed to the last commit() or restore().
   Index reported_;   ///< The last result of the machine's durable_index() in this process.
-  /// The entries applied since the last commit, with copies of their commands. Kept only if
-  /// Store::fills is set.
+  /// The entries applied since the last commit, with copies of their commands or `time_call`.
+  /// Kept only if Store::fills is set.
   std::vector<std::pair<AppliedEntry, Bytes>> staged_;
   /// Owns the open snapshot readers from capture(), so that they are destroyed with the simulated
   /// process even if pending events still refer to them.

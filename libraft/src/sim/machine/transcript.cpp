@@ -23,12 +23,13 @@ std::string text_or_bytes(BytesView bytes, Call describe) {
 }  // namespace
 
 std::string described(const Subject& subject, BytesView command) {
+  if (command == time_call) return "on_time()";
   if (!subject.describe.command) return std::string(command);
   return text_or_bytes(command, [&] { return subject.describe.command(command); });
 }
 
 std::string described(const Subject& subject, BytesView command, BytesView reply) {
-  if (!subject.describe.reply) return std::string(reply);
+  if (!subject.describe.reply || command == time_call) return std::string(reply);
   return text_or_bytes(reply, [&] { return subject.describe.reply(command, reply); });
 }
 
@@ -37,6 +38,7 @@ std::string one_line(BytesView text) {
 }
 
 std::string exchange_text(const Subject& subject, BytesView command, BytesView reply) {
+  if (command == time_call && reply.empty()) return described(subject, command);
   return one_line(described(subject, command)) + " -> " +
          one_line(described(subject, command, reply));
 }
@@ -53,6 +55,7 @@ void Recorder::applies(const AppliedEntry& entry) {
     transcript_.commands[entry.index] = {entry.index, entry.term, entry.time, entry.version,
                                          Bytes(entry.command)};
     transcript_.commands[entry.index].at = world_.now();
+    if (entry.command == time_call) ++transcript_.time_calls;
   }
   if (!is_traced()) return;
   trace("applies " + to_string(entry.index) + ": " +
@@ -74,7 +77,9 @@ void Recorder::replied(const AppliedEntry& entry, const Bytes& reply) {
   } else {
     return;
   }
-  if (is_traced()) trace("replies " + one_line(described(subject, entry.command, reply)));
+  if (is_traced() && !command.is_time()) {
+    trace("replies " + one_line(described(subject, entry.command, reply)));
+  }
   if (world_.shows_commands && world_.timeline != nullptr) {
     world_.timeline->command(world_.now(), group_,
                              "node " + to_string(node_) + ", index " + to_string(entry.index) +

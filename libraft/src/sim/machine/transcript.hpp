@@ -12,12 +12,14 @@
 #include <vector>
 
 #include <libraft/sim.hpp>
+#include "sim/machine/own_command.hpp"
 
 namespace raft::sim {
 
 class World;
 struct Node;
 
+/// A call of apply(), or of on_time() if `bytes` is `time_call`.
 struct RecordedCommand {
   Index index;
   Term term;
@@ -28,7 +30,10 @@ struct RecordedCommand {
   Bytes reply{};     ///< The reply of `replier`.
   Duration at{};     ///< The simulation time of the first apply().
 
-  AppliedEntry entry() const { return {index, term, time, bytes, version}; }
+  bool is_time() const { return bytes == time_call; }
+  AppliedEntry entry() const {
+    return {index, term, time, is_time() ? BytesView() : BytesView(bytes), version};
+  }
 };
 
 /// What a machine of the earlier release can get from the new release.
@@ -50,6 +55,7 @@ struct Transcript {
   };
 
   std::map<Index, RecordedCommand> commands;
+  std::uint64_t time_calls = 0;   ///< How many of `commands` are calls of on_time().
   std::vector<Restore> restores;  ///< In the order of the run.
   /// Whether each node was on the earlier release when the run ended. Empty if the run simulates no
   /// upgrade.

@@ -8,6 +8,7 @@
 #include "replica/lifecycle/machine_state.hpp"
 
 #include "protocol/features.hpp"
+#include "sim/checkers/deadline.hpp"
 #include "sim/faults/damage.hpp"
 #include "sim/faults/priorities.hpp"
 #include "sim/faults/releases.hpp"
@@ -40,6 +41,8 @@ constexpr Duration some_steps = milliseconds(500);
 constexpr std::uint64_t idle_steps_per_node_and_second_max = 1500;
 /// In seconds.
 constexpr int quiet_within = 5;
+/// A run waits for the deadlines of a machine that are so near, and for so long.
+constexpr Duration deadlines_within = seconds(5);
 
 /// The state of the nodes that do not come back.
 enum class Absence : std::uint8_t {
@@ -103,6 +106,7 @@ void Liveness::judge() {
   was_core_alone_ = !core_.empty();
   commits();
   for (Clients& clients : clients_) clients.read_everywhere();
+  meets_deadlines();
   stays_calm();
   has_answered();
   idles();
@@ -114,6 +118,7 @@ bool Liveness::reunites() {
     bring_back_all();
     elects();
     converges();
+    meets_deadlines();
   }
   return !has_failed();
 }
@@ -454,13 +459,28 @@ bool Liveness::has_converged() const {
     const NodeId leader = world_.leader(group);
     if (!leader) return false;
     const core::Core& leading = world_.replica(leader, group)->core();
+    const Index wanted = index_to_reach(group, leading);
     return std::all_of(ids.begin(), ids.end(), [&](NodeId id) {
       const replica::Replica* one = std::as_const(world_).replica(id, group);
       return one != nullptr && one->core().term() == leading.term() &&
-             one->core().commit() == leading.log().last_index() &&
-             one->core().applied_index() == leading.log().last_index();
+             one->core().applied_index() >= wanted;
     });
   });
+}
+
+/// The end of the leader's log. The entries for a machine's deadlines may follow each other for
+/// ever, so those at the end are left out while the machine names another deadline.
+Index Liveness::index_to_reach(GroupId group, const core::Core& leading) const {
+  Index index = leading.log().last_index();
+  if (!deadline_of(group)) return index;
+  const auto is_noop = [&](Index at) {
+    const CommittedEntry* const committed = world_.checkers(group).log().at(at);
+    if (committed != nullptr) return committed->is_noop;
+    return at >= leading.log().memory_first() &&
+           std::holds_alternative<Noop>(leading.log().entry(at)->body);
+  };
+  while (index > leading.leader_state()->term_start && is_noop(index)) index = index.prev();
+  return index;
 }
 
 /// V4: describes an unfinished change; empty: there is none. Learners that do not come back need no
@@ -555,6 +575,55 @@ void Liveness::has_answered() {
   require(has_failed() || waiting.empty(), "V3", "never answered: " + waiting);
 }
 
+// --- W2, W3 ---
+
+std::optional<LogTime> Liveness::deadline_of(GroupId group) const {
+  const NodeId leader = world_.leader(group);
+  if (!leader) return std::nullopt;
+  const ClusterVersion version = world_.checkers(group).membership().membership->version;
+  const auto deadline = world_.node(leader).process->group(group)->observed().last_deadline();
+  return is_in_force(deadline, version) ? std::optional(deadline->time) : std::nullopt;
+}
+
+void Liveness::meets_deadlines() {
+  for (const GroupId group : world_.groups()) meets_deadlines(group);
+  converges();
+}
+
+void Liveness::meets_deadlines(GroupId group) {
+  const Checkers& checkers = world_.checkers(group);
+  const NodeId leader = world_.leader(group);
+  const Term term = checkers.newest_term();
+  const auto leads = [&] {
+    return !has_failed() && leader && world_.leader(group) == leader &&
+           checkers.newest_term() == term;
+  };
+  const auto reached = [&] {
+    return world_.node(leader).process->group(group)->observed().applied();
+  };
+  for (const Duration end = world_.now() + deadlines_within; leads() && world_.now() < end;) {
+    const std::optional<LogTime> due = deadline_of(group);
+    if (!due) return;
+    const LogTime last = checkers.log().at(checkers.committed())->time;
+    const Duration left = std::max(*due, last).since_founding - last.since_founding;
+    if (left > deadlines_within) return;
+    const Index before = reached();
+    const Index logged = world_.replica(leader, group)->core().log().last_index();
+    // The leader's clock may run at half the speed, and it pauses for a deadline that stays.
+    const bool is_told = world_.run_until([&] { return !leads() || reached() > before; },
+                                          2 * (left + seconds(1) + timeout_) + some_steps);
+    if (!leads()) return;
+    require(is_told, "W2", "a deadline of group " + to_string(group) + " gets no entry");
+    if (!is_told) return;
+    world_.effects().reach("a deadline in a calm cluster");
+    // A late command may have changed the deadline.
+    const CommittedEntry& entry = *checkers.log().at(reached());
+    if (reached() != logged.next() || !entry.is_noop) continue;
+    require(entry.time >= *due, "W3",
+            "the entry " + to_string(reached()) + " is logged before a deadline is due");
+  }
+}
+
 // --- V9 ---
 
 std::uint64_t Liveness::news() const {
@@ -600,6 +669,11 @@ void Liveness::spares_stores() {
 void Liveness::idles() {
   if (!core_.empty() && world_.profile().rest_is_cramped) spares_stores();
   if (has_failed()) return;
+  const auto times_told = [this] {
+    std::uint64_t sum = 0;
+    for (const GroupId group : world_.groups()) sum += world_.transcript(group).time_calls;
+    return sum;
+  };
   // First lets old packets arrive and be answered.
   std::uint64_t told = 0;
   // A probe and its answer for each pair; two of them may fall into one second.
@@ -608,7 +682,11 @@ void Liveness::idles() {
   for (int second = 0; second < quiet_within && !has_failed(); ++second) {
     const std::uint64_t steps = world_.steps();
     const std::uint64_t before = news();
+    const bool has_deadline = !all_groups([&](GroupId group) { return !deadline_of(group); });
+    const std::uint64_t calls = times_told();
     world_.run_for(seconds(1));
+    // A cluster whose machine sets one deadline after the other is never idle.
+    if (has_deadline && times_told() > calls) return;
     const std::uint64_t taken = world_.steps() - steps;
     require(
         taken <= idle_steps_per_node_and_second_max * world_.ids().size() * world_.groups().size(),

@@ -46,6 +46,7 @@ class Liveness {
   void converges();        ///< V4, V5: all logs are equal, no change is unfinished.
   void confirms_copies();  ///< H10: no state stays a copy while all members are up and equal.
   void commits();          ///< V2: a new command soon reaches all nodes.
+  void meets_deadlines();  ///< W2, W3: a deadline gets its entry soon, and not before it is due.
   void stays_calm();       ///< V1: no further term.
   void has_answered();     ///< V3: no call is left unanswered.
 
@@ -71,6 +72,10 @@ class Liveness {
   void bring_back_all();
   bool has_leader() const;
   bool writes_something(Duration at_most);
+  void meets_deadlines(GroupId group);
+  /// The deadline of the leader's machine, if the versions in force allow it.
+  std::optional<LogTime> deadline_of(GroupId group) const;
+  Index index_to_reach(GroupId group, const core::Core& leading) const;
   bool has_converged() const;
   std::string what_is_open() const;
   /// The judged nodes: all, or the core's present members.
