@@ -4,6 +4,7 @@
 Uses each command, option, variable and exit code, on two nodes with TLS and tokens. Further JSON
 fields, further lines after a message, and anything on the standard error never fail a check.
 """
+import contextlib
 import http.server
 import json
 import os
@@ -159,8 +160,31 @@ def options_and_exit_codes(kvctl, node):
         kvctl.prints(b"", f"put a b {there}", code=4)
         kvctl.begins(b"unhealthy", f"status {there}", code=8)
         kvctl.json(f"status {there}", {"healthy": False, "problems": [str], "nodes": list}, code=8)
-        other.listen()  # It now takes a request, and never answers.
-        kvctl.prints(b"", f"put a b {there} --timeout=100ms", code=5)
+
+
+@contextlib.contextmanager
+def serving(handler):
+    """Yields the option that leads kvctl to a server with this handler."""
+    with http.server.ThreadingHTTPServer((HOST, 0), handler) as other:
+        threading.Thread(target=other.serve_forever, daemon=True).start()
+        yield f"--urls=http://{HOST}:{other.server_port}"
+        other.shutdown()
+
+
+def unknown_outcome(kvctl):
+    class LosesWrites(http.server.BaseHTTPRequestHandler):
+        def do_DELETE(self):
+            """A client opens its session with a write whose condition fails."""
+            self.send_response(412)
+            self.send_header("X-Raft-Node", "1")
+            self.send_header("Content-Length", "0")
+            self.end_headers()
+
+        def do_PUT(self):
+            self.rfile.read(int(self.headers["Content-Length"]))
+
+    with serving(LosesWrites) as there:
+        kvctl.prints(b"", f"put a b {there} --patience=0", code=5)
 
 
 def another_web_server(kvctl):
@@ -168,10 +192,8 @@ def another_web_server(kvctl):
         def do_GET(self):
             self.send_error(404)
 
-    with http.server.ThreadingHTTPServer((HOST, 0), NotFound) as other:
-        threading.Thread(target=other.serve_forever, daemon=True).start()
-        kvctl.prints(b"", f"get a --urls=http://{HOST}:{other.server_port}", code=7)
-        other.shutdown()
+    with serving(NotFound) as there:
+        kvctl.prints(b"", f"get a {there}", code=7)
 
 
 def backups(kvctl, node):
@@ -247,6 +269,7 @@ def main(server, program):
         prefixes(kvctl)
         copies(kvctl)
         options_and_exit_codes(kvctl, first)
+        unknown_outcome(kvctl)
         another_web_server(kvctl)
         backups(kvctl, first)
         warnings(kvctl, first)
