@@ -35,6 +35,7 @@ from rig.tls import tls_flags
 
 HERE = pathlib.Path(__file__).resolve().parent
 DRIVERS = {"python": [sys.executable, "-B", HERE / "driver.py"],
+           "asyncio": [sys.executable, "-B", HERE / "driver.py", "--asyncio"],
            "javascript": ["node", HERE / "driver.mjs"], "shell": ["bash", HERE / "driver.sh"],
            "javascript-batching": ["node", HERE / "driver.mjs", "--batch-writes"]}
 ODD_KEYS = [b"a b+c", b"?#%&=;", b"%41", b"a//b/", b"./../x/..", "Köln/€".encode(), b"{a,b}[1-2]",

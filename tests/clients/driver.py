@@ -1,6 +1,7 @@
-"""The conformance suite's driver for cache.py: see README.md."""
+"""driver.py [--asyncio]: the conformance suite's driver for cache.py. See README.md."""
 from __future__ import annotations
 
+import asyncio
 import contextlib
 import itertools
 import math
@@ -8,15 +9,37 @@ import pathlib
 import sys
 import threading
 from concurrent.futures import ThreadPoolExecutor
-from typing import Any
+from typing import Any, Iterator
 from urllib.parse import quote, unquote_to_bytes
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "kvserver/clients"))
 
-from cache import Cache, CacheError  # noqa: E402
+from cache import AsyncCache, Cache, CacheError  # noqa: E402
 from recipes import is_allowed  # noqa: E402
 
 ARGUMENTS = {"put": "value", "incr": "by", "touch": "ttl"}
+
+
+class Awaiting:
+    """Gives an AsyncCache the calls of a Cache, by awaiting each on an event loop."""
+
+    def __init__(self, *nodes: str, **settings: Any) -> None:
+        self.client, self.loop = AsyncCache(*nodes, **settings), asyncio.new_event_loop()
+        threading.Thread(target=self.loop.run_forever, daemon=True).start()
+
+    def __getattr__(self, name: str) -> Any:
+        return lambda *words, **named: self.wait(getattr(self.client, name)(*words, **named))
+
+    def wait(self, work: Any) -> Any:
+        return asyncio.run_coroutine_threadsafe(work, self.loop).result()
+
+    @contextlib.contextmanager
+    def watch(self, prefix: bytes, start: int) -> Iterator[Any]:
+        events = self.client.watch(prefix, start=start)
+        try:
+            yield iter(lambda: self.wait(events.__anext__()), None)
+        finally:
+            self.wait(events.close())
 
 
 def decoded(word: str) -> Any:
@@ -125,6 +148,7 @@ def answer(cache: Cache, call: str, *words: Any) -> list[object]:
 
 
 def main() -> None:
+    kind: Any = Awaiting if sys.argv[1:] == ["--asyncio"] else Cache
     for line in sys.stdin:
         call, *words = map(decoded, line.split())
         try:
@@ -132,8 +156,8 @@ def main() -> None:
                 urls, ca, cert, key, token = (word and word.decode() for word in words[1:6])
                 seconds = {name: word for name, word in (("patience", words[0]),
                                                          ("timeout", words[6])) if word is not None}
-                cache = Cache(*urls.split(",") if urls else (), ca=ca, cert=cert, key=key,
-                              token=token, **seconds)
+                cache = kind(*urls.split(",") if urls else (), ca=ca, cert=cert, key=key,
+                             token=token, **seconds)
                 print("ok", flush=True)
             else:
                 print("ok", *answer(cache, call, *words), flush=True)

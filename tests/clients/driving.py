@@ -21,7 +21,8 @@ LACKS = {"shell": {"cas", "list", "batch", "watch", "many", "remove", "clear", "
                    "sets", "sessions", "allowed", "forever"},
          "kvctl": {"fill", "batch", "many", "ttl", "poll", "burst", "sets", "sessions", "memory",
                    "rereading", "allowed", "forever"},
-         "cpp": {"sets", "rereading", "allowed", "forever"}, "python": {"sets"}}
+         "cpp": {"sets", "rereading", "allowed", "forever"}, "python": {"sets"},
+         "asyncio": {"sets"}}
 
 
 class Failure(NamedTuple):

@@ -37,6 +37,9 @@ _EXPIRED = "expired"  # In place of a time to live.
 
 T = TypeVar("T")
 
+# `get_or_set` stores no lock, so it declines the pin. An override of `add` has no parameter for it.
+_pin_of_add: contextvars.ContextVar[bool | None] = contextvars.ContextVar("pin", default=None)
+
 
 class _Client(Cache):
     """Fails fast during an outage."""
@@ -218,7 +221,10 @@ class DjangoCache(base.BaseCache):  # type: ignore[misc]
     def add(self, key: Any, value: Any, timeout: Any = base.DEFAULT_TIMEOUT,
             version: int | None = None) -> bool:
         """Raises if there is no room, since callers take False to mean that the key exists."""
-        return self._add(key, value, timeout, version, pin=None)
+        name, stored, ttl = self._key(key, version), _dumps(value), self._ttl(timeout)
+        if ttl == _EXPIRED:
+            return self.client.ttl(name) is None
+        return self.client.compare_and_swap(name, stored, 0, ttl, pin=_pin_of_add.get()) is not None
 
     def get_or_set(self, key: Any, default: Any, timeout: Any = base.DEFAULT_TIMEOUT,
                    version: int | None = None) -> Any:
@@ -228,11 +234,14 @@ class DjangoCache(base.BaseCache):  # type: ignore[misc]
         with _under(caller=None, waited=0):  # The site's own calls run to their end.
             value = default() if callable(default) else default
         with self._may_fail("get_or_set"):
+            outer = _pin_of_add.set(False)
             try:
-                if not self._add(key, value, timeout, version, pin=False):
+                if not self.add(key, value, timeout, version):
                     return self.get(key, value, version)
             except RequestFailed as error:
                 self._tolerate_no_room(error)
+            finally:
+                _pin_of_add.reset(outer)
         return value
 
     def set(self, key: Any, value: Any, timeout: Any = base.DEFAULT_TIMEOUT,
@@ -339,13 +348,6 @@ class DjangoCache(base.BaseCache):  # type: ignore[misc]
         if seconds is None:  # The server evicts only keys that have a time to live.
             return _duration_text(_TTL_MAX) if self._is_evictable else math.inf
         return _duration_text(min(float(seconds), _TTL_MAX)) if seconds > 0 else _EXPIRED
-
-    def _add(self, key: Any, value: Any, timeout: Any, version: int | None,
-             pin: bool | None) -> bool:
-        name, stored, ttl = self._key(key, version), _dumps(value), self._ttl(timeout)
-        if ttl == _EXPIRED:
-            return self.client.ttl(name) is None
-        return self.client.compare_and_swap(name, stored, 0, ttl, pin=pin) is not None
 
     def _replace(self, name: bytes, stored: bytes, read: Response) -> int | None:
         """Keeps the time to live. Returns None if the key has changed since the read."""
