@@ -14,8 +14,13 @@ from releases import ROOT
 Break = collections.namedtuple("Break", "test program symptom step")
 BREAKS = [
     Break("surface", "GET /v1/kv/spelled?consistency=lease", "400", "`consistency=lease` gets"),
+    Break("surface", "--hold-version=3", "below version 4", "`hold-version` below 4 is refused"),
+    Break("surface", "the settings of docker run", "--insecure",
+          "other than loopback needs tokens and TLS"),
+    Break("raftctl", "backups and stopped nodes, with the last release's tool", "a newer version",
+          "`raftctl` of 0.13.0"),
 ]
-TESTS = ("surface", "library", "clients")
+TESTS = ("surface", "raftctl", "library", "clients")
 
 
 class Trial:

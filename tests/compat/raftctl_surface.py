@@ -2,7 +2,8 @@
 """raftctl_surface.py RAFTCTL PROGRAM FOLDER: do scripts for the last release's raftctl still work?
 
 PROGRAM is today's operated_program, and FOLDER has both programs of the last release. The script
-uses every command, flag and exit code of it, with each release's tool on the other's nodes.
+uses every command, flag and exit code of it: with today's tool on the nodes of both releases, and
+with the last release's tool on today's nodes. Only what breaks.py lists may fail.
 """
 import os
 import re
@@ -11,7 +12,8 @@ import socket
 import subprocess
 import sys
 
-from rig.checks import PATIENCE, expect, wait_for
+from breaks import Trial
+from rig.checks import PATIENCE, expect, skip, wait_for
 from rig.ports import HOST, take_ports
 from rig.process import Console, environment, scratch
 from rig.tls import tls_flags
@@ -57,10 +59,10 @@ class Script:
         expect(self.start(1).ask("count") == "1", "the node does not count")
         self.awaits(0, "status 1")
         for line in ("status 1", f"status 1 {WAIT}", f"status 1 {WAIT} --healthy", "metrics 1",
-                     "snapshot 1", "backup 1 saved", "backup 1 saved --stale"):
+                     "snapshot 1"):
             self.exits(0, line)
             self.exits(0, f"{line} --group=0")
-        for line in ("--help", "--version", "reload-tls 1", "inspect saved"):
+        for line in ("--help", "--version", "reload-tls 1"):
             self.exits(0, line)
         page = self.exits(0, "metrics 1")
         for sample in METRICS:
@@ -99,7 +101,11 @@ class Script:
         self.exits(1, "status 1 --wait=0s --healthy")
         self.exits(0, "remove 1 3 --group=0")
 
-    def operate_stopped_nodes(self):
+    def operate_on_files(self):
+        for line in ("backup 1 saved --stale", "backup 1 saved"):
+            self.exits(0, line)
+            self.exits(0, f"{line} --group=0")
+        self.exits(0, "inspect saved")
         for node in self.nodes.values():
             node.stop(kill=True)
         self.exits(0, "inspect 1")
@@ -111,10 +117,12 @@ class Script:
         expect(self.start(1).ask("count") == "102", "the recovered node has another state")
         (self.folder / "new/store").mkdir(parents=True)
         self.exits(0, "restore new saved")
-        expect(self.start(2, "new").ask("count") == "2", "the restored node has another state")
+        expect(self.start(2, "new").ask("count") == "102", "the restored node has another state")
 
     def lose_the_outcome(self):
         """The node dies while it waits for a new member."""
+        expect(self.start(1).ask("count") == "1", "the node does not count")
+        self.awaits(0, "status 1")
         with socket.create_server((HOST, 0)) as silent:
             silent.settimeout(PATIENCE)
             words = [self.raftctl, "add", "1", "4", f"{HOST}:{silent.getsockname()[1]}"]
@@ -124,15 +132,22 @@ class Script:
             expect(tool.wait(PATIENCE) == 3, f"an unknown outcome exits with {tool.returncode}")
 
 
-def main(raftctl, program, earlier):
-    for tool, node in ((f"{earlier}/raftctl", program), (raftctl, f"{earlier}/operated_program")):
+def main(raftctl, program, last):
+    if not os.path.exists(f"{last}/operated_program"):
+        return skip("the programs of the last release are not built")
+    trial = Trial("raftctl")
+    for pair, tool, node in (("today's tool and nodes", raftctl, program),
+                             ("the last release's nodes", raftctl, f"{last}/operated_program"),
+                             ("the last release's tool", f"{last}/raftctl", program)):
         with scratch() as folder:
             script = Script(folder, tool, node)
             script.operate_one_node()
             script.operate_three_nodes()
-            script.operate_stopped_nodes()
-            script.lose_the_outcome()
+            trial.check(f"backups and stopped nodes, with {pair}", script.operate_on_files)
+        with scratch() as folder:
+            Script(folder, tool, node).lose_the_outcome()
+    return trial.verdict()
 
 
 if __name__ == "__main__":
-    main(*map(os.path.abspath, sys.argv[1:])) if len(sys.argv) == 4 else sys.exit(__doc__)
+    sys.exit(main(*map(os.path.abspath, sys.argv[1:])) if len(sys.argv) == 4 else __doc__)

@@ -30,6 +30,8 @@ file(GENERATE OUTPUT ${check} CONTENT "#!/bin/sh\nexec '${words}' \"$@\"\n"
 
 raft_register(promises.upgrade COMMAND ${check} --store=mixed --seed=1 --only comparison restore
   PROPERTIES FIXTURES_REQUIRED last_release)
+raft_register(promises.pins COMMAND ${run}/pins.py $<TARGET_FILE:kvserver> ${previous}
+  PROPERTIES FIXTURES_REQUIRED last_release)
 foreach(store memory rocksdb)
   raft_register(promises.${store} COMMAND ${check} --store=${store} --seed=1 --previous=
     PROPERTIES COST 1)
