@@ -1,5 +1,5 @@
 // Counts the basic blocks that the example's `expire` executes. Catches a walk over all counters,
-// which a restart would repeat for each second of uptime, and a wrong index of expiry times.
+// which a restart would repeat for each deadline in the log, and a wrong index of expiry times.
 #include <cstdint>
 #include <iostream>
 #include <stdexcept>

@@ -60,53 +60,63 @@ class Bug(NamedTuple):
 
 BUGS = {
     "lost_total": Bug(
-        {"credit(close.account, -*left);": "if (!BUG) SAME"}, 3,
-        ("violates check", "The check fails: the accounts hold", "close {", "last command breaks")),
+        {"credit(deposit.account, deposit.cents);":
+         "SAME if (BUG) state_.books.total -= deposit.cents;"}, 2,
+        ("violates check", "The check fails: the accounts hold", "deposit {",
+         "last command breaks")),
+    "unbooked_interest": Bug(
+        {"override { pay_due_interest(entry.time); }":
+         "override { const Cents total = books().total; pay_due_interest(entry.time); "
+         "if (BUG) state_.books.total = total; }"}, 5,
+        ("violates check", "plan {", "  on_time()\n", "on_time() breaks your invariant")),
     # A later command hides this one, unless the books are checked after each.
     "overdraft": Bug(
-        {"transfer.cents > *available": "SAME + (BUG && format_ == 2 ? 10 : 0)"}, 5,
+        {"transfer.cents > *available": "SAME + (BUG && format_ == 3 ? 10 : 0)"}, 5,
         ("violates check", " has -", "transfer {", "on a fresh machine")),
     "unsaved_receipts": Bug(
-        {'"2 " + to_json(state_)':
-         'BUG ? "2 " + to_json(State{{books().balances, books().total}, state_.frozen_until}) '
-         ': SAME'}, 2,
+        {"std::pair(state_, interest_)":
+         "BUG ? std::pair(State{{books().balances, books().total}, state_.frozen_until}, interest_)"
+         " : SAME"}, 2,
         ("violates D8", "A and B reply differently", "leaves out a field")),
     "unloaded_freezes": Bug(
-        {"format_ = 2;": "SAME if (BUG) state_.frozen_until.clear();"}, 2,
+        {"format_ = 3;": "SAME if (BUG) state_.frozen_until.clear();"}, 2,
         ("violates P3", "freeze {", '"frozen_until":{}', "load() does not restore all")),
     "load_keeps_accounts": Bug(
-        {"state_ = from_json<State>(saved.substr(2));":
+        {"std::tie(state_, interest_) = from_json<std::pair<State, Interest>>(saved.substr(2));":
          "auto old = books().balances; SAME if (BUG) state_.books.balances.merge(old);"}, 2,
         ("violates P3", "close {", "load() keeps something of the old state")),
     "random_rounding": Bug(
-        {"cents * interest.percent / 100":
-         "SAME + (BUG && cents > 0 && std::random_device()() % 4 == 0 ? 1 : 0)"}, 3,
+        {"return pay(interest.percent);":
+         "for (const auto& [account, cents] : books().balances) "
+         "if (BUG && cents > 0 && std::random_device()() % 4 == 0) credit(account, 1); SAME"}, 3,
         ("violates D8", "interest {", "fails only sometimes", "a random number")),
     "wall_clock": Bug(
-        {"millis_of(entry.time) + ": "millis_of(BUG ? wall_clock() : entry.time) + "}, 2,
+        {"millis_of(entry.time) + 1000LL":
+         "millis_of(BUG ? wall_clock() : entry.time) + 1000LL"}, 2,
         ("violates D8", "freeze {", "apply() reads the wall clock")),
     "hash_order": Bug(
         {"return to_json(Reply{outcome,": "if (BUG) hashed_.follow(books()); SAME",
          "std::string save() const override {":
-         "mutable HashedBooks hashed_; SAME if (BUG && format_ == 2) return "
-         '"2 " + to_json(HashedState{hashed_.follow(books()), state_.frozen_until});'}, 2,
+         "mutable HashedBooks hashed_; SAME if (BUG && format_ == 3) return "
+         '"3 " + to_json(std::pair(HashedState{hashed_.follow(books()), state_.frozen_until}, '
+         "interest_));"}, 2,
         ("the same bytes in another order", "hash map")),
     "exception": Bug(
-        {"!balance_of(transfer.to)": "(!(BUG && format_ == 2) && SAME)"}, 5,
+        {"!balance_of(transfer.to)": "(!(BUG && format_ == 3) && SAME)"}, 5,
         ("violates fail-stop", "-> throws", "apply() fails: map::at", "Refuse a command with")),
     "abort": Bug(
         {"state_.frozen_until.erase(close.account);":
          "if (BUG && state_.frozen_until.contains(close.account)) std::abort(); SAME"}, 0, ()),
     "new_rule_too_early": Bug(
-        {"entry.version.machine >= 2": "(BUG || SAME)"}, 3,
-        ("violates D8", "the earlier release (version 1)", "the new release (version 2)",
-         "not_empty", "changes what a command of version 1 does")),
+        {"deposit.cents <= 0": "(SAME || (BUG && deposit.cents < 50))"}, 2,
+        ("violates D8", "the earlier release (version 2)", "the new release (version 3)",
+         "bad_amount", "changes what a command of version 2 does")),
     "new_format_too_early": Bug(
-        {"format_ = entry.version.machine;": "SAME if (BUG) format_ = 2;"}, 1,
-        ("violates D8", "the earlier release (version 1)", "saves a new format before")),
+        {"format_ = entry.version.machine;": "SAME if (BUG) format_ = 3;"}, 1,
+        ("violates D8", "the earlier release (version 2)", "saves a new format before")),
     "old_format_not_read": Bug(
-        {"state_ = {from_json<Books>(saved.substr(2)), {}};":
-         "SAME if (BUG && !books().balances.empty()) from_json<State>(saved.substr(2));"}, 1,
+        {"state_ = from_json<State>(saved.substr(2));":
+         "SAME if (BUG && !books().balances.empty()) from_json<Interest>(saved.substr(2));"}, 1,
         ("load() fails on B", "cannot read what save() writes", "code for earlier versions")),
 }
 

@@ -73,7 +73,7 @@ def serves_version_1(one, two):
     expect(two.answer(f"balance ann {first.split()[0]}") == "500", "a retry was paid twice")
     expect(two.answer("balance eve") == "no such account", "a missing account has a balance")
     for wrong in ("steal {}", "", "open {", 'deposit {"account":"ann"}', f"as till x {DEPOSIT}",
-                  "remove me", "balance ann soon", FREEZE):
+                  "remove me", "balance ann soon", FREEZE, 'plan {"percent":1,"millis":5}'):
         expect(one.ask(wrong).startswith("error: "), f"'{wrong}' is not refused")
     expect(one.command('transfer {"from":"ann","to":"bob","cents":501}')[1] == "no_funds", "debt")
     two.has_fed(f'{DEPOSIT} -> {{"outcome":"done","receipt":3}}\n')
@@ -84,11 +84,11 @@ def serves_version_1(one, two):
 def bounds_the_replay_of_interest(node, address):
     """Without a snapshot, a restart would repeat every payment on every account."""
     node.begin(f"--members={address}", "--interest-every=1ms")
-    node.has_fed("interest")
+    node.has_fed("plan")
 
     def has_snapshot():
-        payments = node.feed.read_text().count("interest")
-        expect(payments < 5_000, f"there is no snapshot after {payments} payments")
+        entries = int(node.command(DEPOSIT)[0])
+        expect(entries < 5_000, f"there is no snapshot after {entries} entries")
         files = node.folder.glob(f"data-{node.name}/snapshots/*")
         return any(file.stat().st_size for file in files)
 
@@ -98,7 +98,7 @@ def bounds_the_replay_of_interest(node, address):
 
 def takes_no_snapshot_for_quick_commands(node, address):
     node.begin(f"--members={address}", "--interest-every=1h")
-    for _ in range(1000):
+    for _ in range(1500):
         node.answer(DEPOSIT)
     node.terminate()
     files = list(node.folder.glob(f"data-{node.name}/snapshots/*"))
@@ -127,7 +127,7 @@ def main(program, folder):
         node.begin(members, f"--priority={priority}")
     wait_for("node 2 leads", lambda: two.metrics()["ledger_is_leader"])
     for node in (one, two):
-        wait_for("the version rises", lambda: node.metrics()["ledger_version"] == 2)
+        wait_for("the version rises", lambda: node.metrics()["ledger_version"] == 3)
     expect(one.command(FREEZE)[1] == "done", "the upgraded cluster lacks the new command")
     expect(two.command('transfer {"from":"ann","to":"bob","cents":1}')[1] == "frozen", "thawed")
     expect(two.command('close {"account":"ann"}')[1] == "not_empty", "the old rule holds")
@@ -144,8 +144,12 @@ def main(program, folder):
     restored.begin(f"--members={addresses[3]}", f"--restore={folder}/backup",
                    "--interest-every=100ms")
     restored.has_fed(' books {"balances":{"ann":')
-    restored.has_fed('interest {"percent":1} -> {"outcome":"done"')
-    expect(int(restored.answer("balance ann")) > 500, "no interest is paid")
+    restored.has_fed('plan {"percent":1,"millis":100} -> {"outcome":"done"')
+    wait_for("interest is paid", lambda: int(restored.answer("balance ann")) > 500)
+    # The feed's copy is not told the time, and must know of the interest all the same.
+    transfer = 'transfer {"from":"ann","to":"bob","cents":501}'
+    expect(restored.command(transfer)[1] == "done", "the interest cannot be spent")
+    restored.has_fed(f'{transfer} -> {{"outcome":"done"')
     restored.process.stdin.close()
     expect(restored.process.wait(PATIENCE) == 0, "the end of the input does not end the node")
     bounds_the_replay_of_interest(Node(program, folder, 1, "paying"), addresses[3])

@@ -96,11 +96,10 @@ int main(int argc, char** argv) try {
   const auto node = replicate(std::stoul(argv[2]), {argv + 3, argv + argc}, settings, wakeup);
 
   std::map<int, Connection> connections;
-  auto next_expiry = std::chrono::steady_clock::now();
   while (true) {
     std::vector<pollfd> polled{{stop, POLLIN, 0}, {wakeup, POLLIN, 0}, {listener, POLLIN, 0}};
     for (const auto& each : connections) polled.push_back({each.first, each.second.events(), 0});
-    poll(polled.data(), polled.size(), 100);
+    poll(polled.data(), polled.size(), -1);
     if (polled[0].revents != 0) return node->has_failed() ? 1 : 0;
     eventfd_t wakeups = 0;
     eventfd_read(wakeup, &wakeups);
@@ -111,9 +110,6 @@ int main(int argc, char** argv) try {
       connections.erase(at->fd);
       close(at->fd);
     }
-    if (std::chrono::steady_clock::now() < next_expiry) continue;
-    next_expiry = std::chrono::steady_clock::now() + std::chrono::seconds(1);
-    if (node->is_leader()) node->write("expire");
   }
 } catch (const std::exception& error) {
   std::cerr << error.what() << '\n';

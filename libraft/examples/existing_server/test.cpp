@@ -13,7 +13,8 @@ int main() try {
       const Settings settings{.reserved_keys = random() % 9, .write_bytes_max = random() % 30};
       return std::make_unique<Machine>(settings);
     };
-    raft::sim::TestCluster cluster({.machine = new_machine}, seed);
+    const raft::sim::Subject subject{.machine = new_machine, .machine_version = Machine::version};
+    raft::sim::TestCluster cluster(subject, seed);
     cluster.start_faults();
     for (int count = 1; count <= 100; ++count) {
       cluster.run_for(std::chrono::milliseconds(100));
@@ -27,6 +28,9 @@ int main() try {
     // Replicas that refuse every command would agree too.
     const std::string reply = cluster.node({1}).execute("add last 5 700");
     if (reply != "5") throw std::runtime_error("a healthy cluster replies " + reply);
+    cluster.run_for(std::chrono::seconds(1));
+    const auto last = [&cluster] { return cluster.machine<Machine>({1}).store.get("last"); };
+    if (cluster.node({1}).read(last) != "none") throw std::runtime_error("a counter stays");
     cluster.await_agreement();
     cluster.finish();
   }

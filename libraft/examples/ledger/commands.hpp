@@ -52,10 +52,22 @@ struct Freeze {
 };
 BOOST_DESCRIBE_STRUCT(Freeze, (), (account, seconds))
 
-using Command = std::variant<Open, Deposit, Transfer, Close, PayInterest, Freeze>;
+/// Pays interest every `millis` from now on. A zero in either field ends the payments. Needs
+/// version 3.
+struct PlanInterest {
+  static constexpr std::string_view name = "plan";
+  std::uint8_t percent = 0;
+  std::int64_t millis = 0;
+
+  bool operator==(const PlanInterest&) const = default;
+};
+BOOST_DESCRIBE_STRUCT(PlanInterest, (), (percent, millis))
+
+using Command = std::variant<Open, Deposit, Transfer, Close, PayInterest, Freeze, PlanInterest>;
 
 /// The version of the ledger that a command needs.
 inline std::uint32_t version_of(const Command& command) {
+  if (std::holds_alternative<PlanInterest>(command)) return 3;
   return std::holds_alternative<Freeze>(command) ? 2 : 1;
 }
 
@@ -70,6 +82,8 @@ BOOST_DESCRIBE_STRUCT(Reply, (), (outcome, receipt))
 
 /// The limit on the sum of all balances. It keeps the ledger's arithmetic from overflowing.
 inline constexpr Cents total_max = 1'000'000'000'000'000;
+/// The longest period of interest, ten years. It keeps the time of a payment from overflowing.
+inline constexpr std::int64_t period_millis_max = 3650LL * 24 * 3600 * 1000;
 
 /// The ledger's whole state in version 1. The map is ordered, so equal states give equal JSON.
 struct Books {
@@ -78,3 +92,17 @@ struct Books {
   std::uint64_t receipts = 0;
 };
 BOOST_DESCRIBE_STRUCT(Books, (), (balances, total, receipts))
+
+/// The whole state of version 2.
+struct State {
+  Books books;
+  std::map<std::string, std::int64_t> frozen_until;  ///< In milliseconds of the log's clock.
+};
+BOOST_DESCRIBE_STRUCT(State, (), (books, frozen_until))
+
+/// What version 3 adds to the state.
+struct Interest {
+  PlanInterest plan;
+  std::optional<std::int64_t> due;  ///< The next payment, in milliseconds of the log's clock.
+};
+BOOST_DESCRIBE_STRUCT(Interest, (), (plan, due))

@@ -1,8 +1,10 @@
 // The ledger's command line.
 #pragma once
 
+#include <chrono>
 #include <libraft/server.hpp>
 #include <libraft/settings.hpp>
+#include <optional>
 #include <sstream>
 #include <stdexcept>
 #include <string>
@@ -19,13 +21,13 @@ inline constexpr const char* usage = R"(usage: ledger --id=N --data=DIRECTORY [F
   --priority=N             the voter with the highest priority leads
   --hold-version=N         keeps the cluster at this version of the ledger
   --feed=FILE              writes every command and its reply to this file
-  --interest-every=1h      pays 1 % of interest so often
+  --interest-every=1h      once this node leads, plans 1 % of interest so often; 0s ends that
 )";
 
 struct Flags {
   raft::ServerOptions server;
   std::string feed;
-  raft::Duration interest_every{0};
+  std::optional<std::chrono::milliseconds> interest_every;
 };
 
 /// Parses one command-line flag into `flags`. Throws std::invalid_argument on a bad flag.
@@ -58,13 +60,17 @@ inline void take_flag(const std::string& name, const std::string& value, Flags& 
   } else if (name == "--priority") {
     options.group.priority = number();
   } else if (name == "--hold-version") {
-    options.group.hold_version = {.library = raft::newest_library_version, .machine = number()};
+    // The ledger's first two releases were built with version 3 of libraft.
+    const std::uint32_t library = number() < 3 ? 3 : raft::newest_library_version;
+    options.group.hold_version = {.library = library, .machine = number()};
   } else if (name == "--feed") {
     flags.feed = value;
   } else if (name == "--interest-every") {
     const std::optional<raft::Duration> period = raft::parse_duration(value);
-    if (!period) throw std::invalid_argument(name + " needs a duration such as 30s");
-    flags.interest_every = *period;
+    if (!period || *period > std::chrono::milliseconds(period_millis_max)) {
+      throw std::invalid_argument(name + " needs a duration such as 30s, of at most ten years");
+    }
+    flags.interest_every = std::chrono::ceil<std::chrono::milliseconds>(*period);
   } else {
     throw std::invalid_argument("there is no flag " + name);
   }

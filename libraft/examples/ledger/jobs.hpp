@@ -71,17 +71,20 @@ class Feed {
   raft::Index next_{1};
 };
 
-/// Pays interest once per `period`. Runs on every node, but only the leader pays, starting one
-/// period after it becomes leader. `sleep` returns false to stop the job.
-inline void pay_interest(raft::Server& server, raft::Duration period,
-                         const std::function<bool(raft::Duration)>& sleep) {
+/// Makes this node's `period` the cluster's plan for interest, once this node leads. The state
+/// machine then pays by itself. `sleep` returns false to stop the job.
+inline void plan_interest(raft::Server& server, std::chrono::milliseconds period,
+                          const std::function<bool(raft::Duration)>& sleep) {
+  const Command plan = PlanInterest{1, period.count()};
   do {
     try {
       raft::ProposeOptions options(short_deadline);
+      options.machine_version = version_of(plan);
       options.term = server.await_leadership(short_deadline);
-      while (sleep(period)) server.propose(encode(Command(PayInterest{1})), options);
+      server.propose(encode(plan), options);
+      return;
     } catch (const raft::Failure&) {
-      continue;  // This node is not the leader, or has lost leadership.
+      continue;  // This node does not lead, or the cluster's version has not risen yet.
     }
   } while (sleep(short_deadline));
 }

@@ -1,21 +1,15 @@
-// The ledger's state machine, in its second release.
+// The ledger's state machine, in its third release.
 #pragma once
 
 #include <chrono>
 #include <libraft/state_machine.hpp>
+#include <tuple>
 
 #include "commands.hpp"
 
-/// The whole state of version 2.
-struct State {
-  Books books;
-  std::map<std::string, std::int64_t> frozen_until;  ///< In milliseconds of the log's clock.
-};
-BOOST_DESCRIBE_STRUCT(State, (), (books, frozen_until))
-
 class Ledger final : public raft::MemoryMachine {
  public:
-  static constexpr std::uint32_t version = 2;
+  static constexpr std::uint32_t version = 3;
 
   std::string apply(const raft::AppliedEntry& entry) override {
     std::optional<Command> command;
@@ -26,27 +20,42 @@ class Ledger final : public raft::MemoryMachine {
     }
     if (!command) throw raft::NewerFormat("this kind of command");
     format_ = entry.version.machine;
+    pay_due_interest(entry.time);
     const Outcome outcome = std::visit([&](const auto& one) { return run(one, entry); }, *command);
     return to_json(Reply{outcome, outcome == Outcome::done ? ++state_.books.receipts : 0});
   }
 
+  std::optional<raft::Deadline> next_deadline() const override {
+    if (!interest_.due) return std::nullopt;
+    return raft::Deadline({std::chrono::milliseconds(*interest_.due)}, /*since_version=*/3);
+  }
+
+  void on_time(const raft::AppliedEntry& entry) override { pay_due_interest(entry.time); }
+
   std::string save() const override {
-    return format_ == 1 ? "1 " + to_json(state_.books) : "2 " + to_json(state_);
+    if (format_ == 1) return "1 " + to_json(state_.books);
+    if (format_ == 2) return "2 " + to_json(state_);
+    return "3 " + to_json(std::pair(state_, interest_));
   }
 
   void load(const std::string& saved) override {
+    interest_ = {};
     if (saved.starts_with("1 ")) {
       state_ = {from_json<Books>(saved.substr(2)), {}};
       format_ = 1;
     } else if (saved.starts_with("2 ")) {
       state_ = from_json<State>(saved.substr(2));
       format_ = 2;
+    } else if (saved.starts_with("3 ")) {
+      std::tie(state_, interest_) = from_json<std::pair<State, Interest>>(saved.substr(2));
+      format_ = 3;
     } else {
       throw raft::NewerFormat("this format of the books");
     }
   }
 
   const Books& books() const { return state_.books; }
+  const Interest& interest() const { return interest_; }
 
   std::optional<Cents> balance_of(const std::string& account) const {
     const auto found = books().balances.find(account);
@@ -87,16 +96,40 @@ class Ledger final : public raft::MemoryMachine {
   }
 
   Outcome run(const PayInterest& interest, const raft::AppliedEntry&) {
-    if (books().total * (100 + interest.percent) / 100 > total_max) return Outcome::bad_amount;
-    for (const auto& [account, cents] : books().balances) {
-      credit(account, cents * interest.percent / 100);
-    }
-    return Outcome::done;
+    return pay(interest.percent);
   }
 
   Outcome run(const Freeze& freeze, const raft::AppliedEntry& entry) {
     if (!balance_of(freeze.account)) return Outcome::no_account;
     state_.frozen_until[freeze.account] = millis_of(entry.time) + 1000LL * freeze.seconds;
+    return Outcome::done;
+  }
+
+  Outcome run(const PlanInterest& plan, const raft::AppliedEntry& entry) {
+    if (plan.millis < 0 || plan.millis > period_millis_max) return Outcome::bad_amount;
+    if (plan == interest_.plan) return Outcome::done;  // The next payment keeps its time.
+    interest_ = {plan, std::nullopt};
+    if (plan.percent > 0 && plan.millis > 0) interest_.due = millis_of(entry.time) + plan.millis;
+    return Outcome::done;
+  }
+
+  /// Pays for each period that has ended, also during an outage. So the books at a command are the
+  /// same whenever on_time() has run, and the feed's copy needs only the commands.
+  void pay_due_interest(raft::LogTime time) {
+    const std::int64_t now = millis_of(time);
+    const std::int64_t period = interest_.plan.millis;
+    while (interest_.due && *interest_.due <= now) {
+      const Cents before = books().total;
+      pay(interest_.plan.percent);
+      // After a payment that has changed nothing, the remaining ones would change nothing either.
+      const std::int64_t skipped = books().total == before ? (now - *interest_.due) / period : 0;
+      *interest_.due += (skipped + 1) * period;
+    }
+  }
+
+  Outcome pay(std::uint8_t percent) {
+    if (books().total * (100 + percent) / 100 > total_max) return Outcome::bad_amount;
+    for (const auto& [account, cents] : books().balances) credit(account, cents * percent / 100);
     return Outcome::done;
   }
 
@@ -115,5 +148,6 @@ class Ledger final : public raft::MemoryMachine {
   }
 
   State state_;
+  Interest interest_;
   std::uint32_t format_ = 1;  ///< The version of the last command. save() writes this format.
 };

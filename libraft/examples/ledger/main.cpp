@@ -11,6 +11,7 @@
 #include <libraft/node.hpp>
 #include <system_error>
 #include <thread>
+#include <utility>
 
 #include "flags.hpp"
 #include "jobs.hpp"
@@ -56,12 +57,20 @@ class Input {
 
 /// A payment of interest visits every account, and so does a snapshot. This takes at most one
 /// snapshot for each payment, and enough of them that a restart replays about 500 payments at most.
-void bound_replay(raft::Server& server, raft::Duration period, const std::stop_token& stop) {
-  for (raft::Index saved; wait_for(period, stop);) {
-    const raft::Index applied = server.status().applied;
-    if (applied.value < saved.value + 500) continue;
-    saved = applied;
-    server.group().async_take_snapshot([](auto&&...) {});  // The node logs a failure.
+void bound_replay(raft::Server& server, const Ledger& ledger, const std::stop_token& stop) {
+  const auto next_payment = [&ledger] { return ledger.interest().due; };
+  std::optional<std::int64_t> last_due;
+  for (raft::Index looked; !stop.stop_requested();) {
+    try {
+      server.await_applied(raft::Index{looked.value + 500}, short_deadline);
+      looked = server.status().applied;
+      const auto due = server.read(raft::ReadLevel::stale, next_payment, short_deadline);
+      const auto before = std::exchange(last_due, due);
+      if (!before || before == due) continue;  // No payment is known since the last look.
+      server.group().async_take_snapshot([](auto&&...) {});  // The node logs a failure.
+    } catch (const raft::Failure& failure) {
+      if (failure.code() != raft::Errc::timed_out) wait_for(short_deadline, stop);
+    }
   }
 }
 
@@ -87,11 +96,10 @@ int serve(Flags flags) {
   });
   const std::jthread interest([&](const std::stop_token& stop) {
     const auto sleep = [&stop](raft::Duration duration) { return wait_for(duration, stop); };
-    if (flags.interest_every > raft::Duration{0}) pay_interest(server, flags.interest_every, sleep);
+    if (flags.interest_every) plan_interest(server, *flags.interest_every, sleep);
   });
-  const std::jthread snapshots([&](const std::stop_token& stop) {
-    if (flags.interest_every > raft::Duration{0}) bound_replay(server, flags.interest_every, stop);
-  });
+  const std::jthread snapshots(
+      [&](const std::stop_token& stop) { bound_replay(server, ledger, stop); });
 
   while (const std::optional<std::string> line = input.next_line()) {
     try {

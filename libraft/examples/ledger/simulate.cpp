@@ -1,9 +1,9 @@
-// Runs both releases of the ledger in simulated clusters, under faults and upgrades.
+// Runs the last two releases of the ledger in simulated clusters, under faults and upgrades.
 #include <array>
 #include <libraft/sim.hpp>
 
 #include "ledger.hpp"
-#include "ledger_v1.hpp"
+#include "ledger_v2.hpp"
 
 namespace {
 
@@ -14,17 +14,18 @@ Command some_command(const raft::sim::Draw& draw) {
   const std::string& account = accounts.at(draw(0, accounts.size()));
   const std::string& payee = accounts.at(draw(0, 2));
   const auto cents = static_cast<Cents>(draw(0, 100));
-  const std::uint64_t kind = draw(0, 20);
+  const std::uint64_t kind = draw(0, 21);
   if (kind < 4) return Open{account};
   if (kind < 8) return Deposit{payee, cents};
   if (kind < 15) return Transfer{account, payee, cents};
   if (kind < 18) return Close{account};
   if (kind < 19) return PayInterest{5};
-  return Freeze{account, 1};
+  if (kind < 20) return Freeze{account, 1};
+  return PlanInterest{5, 200 * static_cast<std::int64_t>(draw(0, 4))};
 }
 
 std::optional<std::string> check_books(const raft::StateMachine& machine) {
-  const auto* earlier = dynamic_cast<const LedgerV1*>(&machine);
+  const auto* earlier = dynamic_cast<const LedgerV2*>(&machine);
   const Books& books = earlier ? earlier->books() : dynamic_cast<const Ledger&>(machine).books();
   Cents sum = 0;
   for (const auto& [account, cents] : books.balances) {
@@ -52,7 +53,7 @@ int main(int argc, char** argv) {
   };
 
   subject.machine_version = Ledger::version;
-  subject.earlier_machine = [] { return std::make_unique<LedgerV1>(); };
+  subject.earlier_machine = [] { return std::make_unique<LedgerV2>(); };
   subject.version_of = [](std::string_view bytes) {
     return version_of(decode<Command>(bytes).value());
   };
