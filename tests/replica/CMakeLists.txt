@@ -8,6 +8,7 @@ target_precompile_headers(replica_by_hand REUSE_FROM catch_main)
 raft_test(replica_parts_test QUICK SOURCES
   backlog_test.cpp
   callers_test.cpp
+  deadlines_test.cpp
   disk_share_test.cpp
   ending_test.cpp
   erasure_test.cpp

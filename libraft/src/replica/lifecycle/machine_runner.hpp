@@ -75,6 +75,7 @@ class MachineRunner {
   Index durable_index() const { return durable_index_; }
   Duration oldest_session() const { return machine_->oldest_session(); }
   std::optional<LogTime> next_deadline() const { return machine_->next_deadline(); }
+  std::uint32_t deadline_version() const { return machine_->deadline_version(); }
   /// Call this only from within a read's callback.
   Result<Capture> capture_for_backup();
   /// Returns the index of the last applied entry. Call this only from within a read's callback.

@@ -57,6 +57,22 @@ auto guarded_machine(Call call) -> decltype(call()) {
   });
 }
 
+/// Adds `place()` to what the machine throws in `call()`. That stops every replica, again after
+/// each restart, so the user must learn which entry it is.
+template <class Call, class Place>
+auto with_place(Call call, Place place) -> decltype(call()) {
+  const auto placed = [&](const std::string& what) { return what + " (" + place() + ")"; };
+  try {
+    return call();
+  } catch (const NewerFormat& unknown) {
+    throw NewerFormat(placed(unknown.what()));
+  } catch (const std::exception& error) {
+    throw std::runtime_error(placed(error.what()));
+  } catch (...) {
+    throw std::runtime_error(placed("no std::exception"));
+  }
+}
+
 }  // namespace
 
 Machine::Machine(StateMachine& machine)
@@ -117,23 +133,36 @@ Result<std::vector<Outcome>> Machine::apply(std::span<const EntryPtr> entries) {
         membership_changed_ = true;
         follow_version();
       } else if (std::holds_alternative<Noop>(entry->body) && ask_for_deadline()) {
-        machine_.on_time({entry->index, entry->term, entry->time, {}, version()});
+        tell_time(*entry);
       }
       applied_.last = entry->id();
       applied_.time = entry->time;
       outcomes_.push_back(std::move(outcome));
     }
     oldest_session_.store(sessions_.longest_silence(applied_.time), std::memory_order_relaxed);
-    deadline_.store(ask_for_deadline().value_or(no_deadline), std::memory_order_relaxed);
+    publish_deadline();
     return write_out();
   });
 }
 
-std::optional<LogTime> Machine::ask_for_deadline() const {
+std::optional<LogTime> Machine::ask_for_deadline() {
   if (!has(version(), Feature::deadlines)) return std::nullopt;
   const std::optional<Deadline> deadline = machine_.next_deadline();
+  if (deadline) deadline_version_.store(deadline->machine_version, std::memory_order_relaxed);
   if (!deadline || deadline->machine_version > version().machine) return std::nullopt;
   return deadline->time;
+}
+
+void Machine::publish_deadline() {
+  deadline_.store(ask_for_deadline().value_or(no_deadline), std::memory_order_relaxed);
+}
+
+void Machine::tell_time(const Entry& entry) {
+  with_place(
+      [&] {
+        machine_.on_time({entry.index, entry.term, entry.time, {}, version()});
+      },
+      [&] { return "on_time() at " + to_string(entry.id()); });
 }
 
 void Machine::follow_version() {
@@ -180,22 +209,13 @@ Result<Bytes> Machine::execute(const Entry& entry, const Command& command) {
   return reply;
 }
 
-/// Adds the command to what the machine has thrown. It stops every replica, again after each
-/// restart, so the user must learn which one it is.
 Bytes Machine::apply_one(const Entry& entry, const Command& command) {
-  const auto with_command = [&](const std::string& what) {
-    return what + " (command \"" + util::printable(command.bytes, shown_bytes_max) + "\" at " +
-           to_string(entry.id()) + ")";
+  const AppliedEntry applied{entry.index, entry.term, entry.time, command.bytes, version()};
+  const auto place = [&] {
+    return "command \"" + util::printable(command.bytes, shown_bytes_max) + "\" at " +
+           to_string(entry.id());
   };
-  try {
-    return machine_.apply({entry.index, entry.term, entry.time, command.bytes, version()});
-  } catch (const NewerFormat& unknown) {
-    throw NewerFormat(with_command(unknown.what()));
-  } catch (const std::exception& error) {
-    throw std::runtime_error(with_command(error.what()));
-  } catch (...) {
-    throw std::runtime_error(with_command("no std::exception"));
-  }
+  return with_place([&] { return machine_.apply(applied); }, place);
 }
 
 Result<std::vector<Outcome>> Machine::write_out() {
@@ -293,7 +313,11 @@ Result<void> Machine::restore(const SnapshotMeta& meta, BytesView head, Snapshot
   membership_changed_ = false;
   records_.clear();
   outcomes_.clear();
-  return {};
+  // A leader that heals may get a snapshot of its whole log, after which it applies nothing.
+  return guarded_machine([&]() -> Result<void> {
+    publish_deadline();
+    return {};
+  });
 }
 
 bool Machine::load_record(const MetaRecord& record) {

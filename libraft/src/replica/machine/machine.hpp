@@ -50,10 +50,16 @@ class Machine {
   /// See Status::oldest_session. Any thread.
   Duration oldest_session() const { return oldest_session_.load(std::memory_order_relaxed); }
 
-  /// As of the last apply(); absent: none, or the version in force ignores it. Any thread.
+  /// As of the last apply() or restore(); absent: none, or the version in force ignores it. Any
+  /// thread.
   std::optional<LogTime> next_deadline() const {
     const LogTime time = deadline_.load(std::memory_order_relaxed);
     return time == no_deadline ? std::nullopt : std::optional(time);
+  }
+
+  /// The Deadline::machine_version that the machine has named last; 0: none. Any thread.
+  std::uint32_t deadline_version() const {
+    return deadline_version_.load(std::memory_order_relaxed);
   }
 
   /// The last applied entry, with its time and the membership.
@@ -84,7 +90,9 @@ class Machine {
   Result<Capture> capture(std::unique_ptr<SnapshotReader> (StateMachine::*freeze)());
   ClusterVersion version() const { return applied_.membership.membership->version; }
   void follow_version();
-  std::optional<LogTime> ask_for_deadline() const;
+  std::optional<LogTime> ask_for_deadline();
+  void publish_deadline();
+  void tell_time(const Entry& entry);
   void expect(std::span<const EntryPtr> entries);
   Result<Bytes> execute(const Entry& entry, const Command& command);
   Bytes apply_one(const Entry& entry, const Command& command);
@@ -98,6 +106,7 @@ class Machine {
   SkippedCommands skipped_;
   std::atomic<Duration> oldest_session_{};
   std::atomic<LogTime> deadline_{no_deadline};
+  std::atomic<std::uint32_t> deadline_version_{0};
 
   // Since the last commit. Of two records of one key the later counts.
   bool membership_changed_ = false;

@@ -16,7 +16,10 @@ constexpr Duration wake_before_deadline = std::chrono::seconds(2);
 void Deadlines::look(Instant now) {
   const Duration gap = now - std::exchange(looked_at_, now);
   const std::optional<LogTime> deadline = context_.machine.next_deadline();
-  if (!deadline || !is_due(*deadline, now) || core_.leader_state()->transfer) return;
+  if (!deadline) warn_of_unreachable_version();
+  // A deadline that returns to the same time after this is a new one.
+  if (!deadline || !is_due(*deadline, now)) return logged_.deadline.reset();
+  if (core_.leader_state()->transfer) return;
   // A leader that was suspended goes on without a new term. Reads must then wait for this entry, as
   // for the first one of a term, unless a full disk may keep it from being committed.
   const bool has_stood_still = gap > context_.options.timing.election_timeout;
@@ -29,6 +32,15 @@ void Deadlines::look(Instant now) {
 bool Deadlines::is_near(Instant now) const {
   const std::optional<LogTime> deadline = context_.machine.next_deadline();
   return deadline && is_due(*deadline, now + wake_before_deadline);
+}
+
+void Deadlines::warn_of_unreachable_version() {
+  const std::uint32_t named = context_.machine.deadline_version();
+  if (named <= context_.options.machine_version || std::exchange(has_warned_of_version_, true))
+    return;
+  RAFT_LOG(context_.ports.log, warning,
+           "the state machine's deadline needs version " + std::to_string(named) +
+               ", so on_time() is never called; raise GroupOptions::machine_version");
 }
 
 bool Deadlines::is_due(LogTime deadline, Instant now) const {

@@ -16,6 +16,7 @@ class Deadlines {
   bool is_near(Instant now) const;
 
  private:
+  void warn_of_unreachable_version();
   bool is_due(LogTime deadline, Instant now) const;
   bool may_log(LogTime deadline, Instant now);
 
@@ -26,12 +27,13 @@ class Deadlines {
   /// The last entry that this node has logged for a deadline.
   struct Logged {
     EntryId entry{};
-    LogTime deadline{};
+    std::optional<LogTime> deadline{};  ///< Absent: nothing was due at some time since.
     Instant at{};
     Duration pause{0};  ///< That it waited for, because its deadline had not advanced.
   };
   Logged logged_;
   bool has_warned_ = false;
+  bool has_warned_of_version_ = false;
 };
 
 }  // namespace raft::replica
