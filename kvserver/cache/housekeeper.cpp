@@ -211,9 +211,9 @@ asio::awaitable<void> Housekeeper::tick() {
       warn_of_excess(state);
     }
     auto command = next_tick(state, store.now(), limit);
-    // A new leader proposes one empty command, whose timestamp updates the clock by which the store
-    // expires keys. That clock may be behind, because it stands still while the node is down.
-    if (!command && is_new_leader && state.expiring != 0) command = encode(Command{});
+    // A new leader tells the store the time. From version 5 on, its first entry has done that.
+    if (!command && is_new_leader && state.expiring != 0 && version < pins_version)
+      command = encode(Command{});
     // The store adopts a version with its next command, and only then counts its keys.
     if (!command && state.version < version && state.keys != 0) command = encode(Command{});
     if (!command) continue;

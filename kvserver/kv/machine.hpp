@@ -51,6 +51,11 @@ class Machine {
   /// Executes a command and encodes its replies. Throws raft::NewerFormat, and changes nothing, for
   /// a command that the version in force does not have.
   Bytes apply(const raft::AppliedEntry& entry);
+  /// As of a state machine. Thus a new leader's first entry expires the keys whose time has run out
+  /// in an outage, before any read.
+  std::optional<raft::Deadline> next_deadline() const;
+  /// Acts as an empty command.
+  void on_time(raft::AppliedEntry entry);
 
   /// Stages the state record with the data; `applied` is the last entry in it.
   void save(Index applied);

@@ -196,8 +196,9 @@ TEST_CASE("reads are proposed only near the limit and from version 2 on", "[http
   }
 }
 
-TEST_CASE("a new leader tells the store the time at once", "[http][cache][ttl]") {
+TEST_CASE("at version 4 a new leader tells the store the time at once", "[http][cache][ttl]") {
   CacheFixture f;
+  f.backend.state.version = {3, 4};
   f.backend.apply({{Kind::put, "k", "v", Always{}, 1h}});
   Housekeeper housekeeper(f.cache, 0);
   housekeeper.start();
@@ -210,6 +211,7 @@ TEST_CASE("a new leader tells the store the time at once", "[http][cache][ttl]")
 // Catches an eviction of the keys that a new leader has in its log and not yet in its store.
 TEST_CASE("a new leader lowers a default limit only once it has caught up", "[http][cache]") {
   CacheFixture f({.data_bytes_max = 3000, .former_bytes_max = 50'000});
+  f.backend.state.version = {3, 4};
   f.backend.apply({{Kind::set_limit, {}, "50000"}});
   f.backend.apply({{Kind::put, "k", "v", Always{}, 1h}});
   f.backend.state.last_index = f.backend.state.applied.next().next();  // Its tick is one of them.

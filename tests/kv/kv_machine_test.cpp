@@ -374,6 +374,27 @@ TEST_CASE("entries that the machine does not see leave its clock running", "[kv]
   CHECK(next_tick(store.state(), store.now(), 0));
 }
 
+// Catches a login that a read still finds after an outage, before the first command.
+TEST_CASE("the first entry of a term hides all keys whose time has run out", "[kv][machine][ttl]") {
+  const TemporaryFolder folder;
+  Driver driver(make_store(GENERATE(false, true), folder));
+  raft::StateMachine& machine = driver.store().machine();
+  driver.apply(put_command("permanent", "v"), {1});
+  CHECK_FALSE(machine.next_deadline());
+  const Pin pin = GENERATE(Pin::yes, Pin::no);
+  for (std::uint64_t i = 2; i < 500; ++i) {
+    driver.apply({{Kind::put, std::to_string(i), "", Always{}, minute, false, pin}}, {i});
+  }
+  CHECK(machine.next_deadline().value().time == LogTime{minute});
+  CHECK(machine.next_deadline().value().machine_version == 5);
+  machine.on_time({{500}, {2}, {10 * minute}, {}, {4, 5}});
+  driver.commit({500});
+  CHECK(test::contents_of(driver.store()).size() == 1);
+  // It removes only a few, so that it holds up nothing, and asks for no flood of entries.
+  CHECK(driver.store().state().expired == removed_at_once);
+  CHECK(machine.next_deadline().value().time > LogTime{10 * minute});
+}
+
 TEST_CASE("the leader lets time pass when it has to", "[kv][machine][ttl]") {
   State state;
   CHECK_FALSE(next_tick(state, {minute}, 0));

@@ -76,6 +76,7 @@ ONE_STATE = Promise("sees one consistent state")
 # Expiry and eviction
 GONE = Promise("All nodes drop an expired or evicted key")
 PUNCTUAL = OfTime("A key never expires early")
+OUTAGE = Promise("keeps running in an outage")
 HANDOVER = OfTime("does not delay the expiry of keys")
 TOGETHER = Promise("All keys with the same deadline disappear at the same entry")
 PROTECTED = Promise("are never evicted")

@@ -100,7 +100,7 @@ class Verdicts(unittest.TestCase):
         api.cluster.leadership.side_effect = [(nodes[0], term) for term in range(99)]
         reply = mock.Mock(status=200, json=lambda: {"bytes": 0, "count": 1})
         api.send.return_value = api.must.return_value = reply
-        keys = dict.fromkeys(("permanent", "brief", "read", "rewritten"), "value")
+        keys = dict.fromkeys(("permanent", "pinned", "brief", "read", "rewritten"), "value")
         # The keys that are left, and then the lists of the three nodes. The second one is wrong.
         api.listing.side_effect = itertools.chain([keys, keys, {}], itertools.repeat(keys))
         run = SimpleNamespace(api=api, cluster=api.cluster, say=lambda _: None, unjudged=set())

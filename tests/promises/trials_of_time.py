@@ -2,7 +2,7 @@
 import time
 
 import promises
-from api import new_key, on_key, unique
+from api import describe, new_key, on_key, unique
 from promises import Inconclusive
 from trial import STALL, OneLeader, attempt, checks, need, stall_of
 
@@ -90,4 +90,35 @@ def idle_expiry(api):
     api.clear("idle/")
 
 
-ALL = [handovers, rolling_restart, idle_expiry]
+@checks(promises.OUTAGE)
+def outage(api):
+    """A majority or all nodes are down past a deadline. The first answer afterwards counts."""
+    cluster, prefix = api.cluster, f"outage/{unique()}/"
+    leader = OneLeader(cluster)
+    for name, ttl in (("read", 1), ("lock", 1), ("count", 1), ("lasting", 3600)):
+        attempt(api, on_key("PUT", prefix + name, "7", ttl=ttl), leader.node)
+    written = time.monotonic()
+    for node in cluster.nodes:  # A voter that has missed the term would add no time.
+        attempt(api, on_key("GET", prefix + "lasting"), node)
+    if reason := leader.election():
+        api.clear("outage/")
+        raise Inconclusive(reason)
+    stopped = [leader.node, *cluster.others(leader.node)[:api.random.choice((1, 2))]]
+    for node in stopped:
+        node.stop(kill=True)
+    sleep_until(written + 3)
+    for node in stopped:
+        node.start()
+    for ask, status, body in (
+        (on_key("GET", prefix + "read"), 404, None),
+        (on_key("PUT", prefix + "lock", "", cas=0, once=new_key()), 201, None),
+        (on_key("POST", prefix + "count", op="incr", once=new_key()), 200, b"1"),
+        (on_key("GET", prefix + "lasting"), 200, b"7"),
+    ):
+        reply = api.insist(ask)
+        is_right = reply.status == status and body in (None, reply.body)
+        promises.OUTAGE.check(is_right, f"after {stopped} were down, {ask} gets {describe(reply)}")
+    api.clear("outage/")
+
+
+ALL = [handovers, rolling_restart, idle_expiry, outage]

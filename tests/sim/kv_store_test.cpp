@@ -31,6 +31,7 @@ struct Campaign {
       evicted = std::max(evicted, state.evicted);
       refusals = std::max(refusals, checked_store_of(machine).refusals());
       retries = std::max(retries, checked_store_of(machine).successful_retries());
+      wakings = std::max(wakings, checked_store_of(machine).wakings());
       pins = std::max(pins, checked_store_of(machine).pins_seen());
       has_kept_promise = has_kept_promise || state.pins.protected_until != 0;
       proven = std::max(proven, state.order.queued[EvictionOrder::proven]);
@@ -51,6 +52,7 @@ struct Campaign {
   std::uint64_t evicted = 0;
   std::uint64_t refusals = 0;
   std::uint64_t retries = 0;
+  std::uint64_t wakings = 0;
   std::uint64_t pins = 0;
   bool has_kept_promise = false;  // The version rose to 5 beside a key in its last minute.
   std::uint64_t proven = 0;
@@ -66,6 +68,7 @@ enum class Bug {
   old_rules,       // All nodes keep the rules of version 2, which do not hold the bound.
   no_refusals,     // All nodes keep the rules of version 3, which execute every write.
   false_event,     // All nodes tell watchers of a deletion that has not happened.
+  not_woken,       // All nodes learn the time from commands only.
   lost_pin,        // All nodes ignore pin=true.
   no_default_pin,  // All nodes leave a short lock or counter unpinned.
   touch_unpins,    // All nodes write a touched key anew.
@@ -108,6 +111,8 @@ Tamper tamper_of(Bug bug, std::uint64_t process) {
       bytes = encode(Command{{Kind::set_limit, {}, std::to_string(2000 + 100 * process)}});
     } else if (bug == Bug::forgotten_tick && command.empty()) {
       entry.time.since_founding = raft::Duration(static_cast<std::int64_t>(store.state().time));
+    } else if (bug == Bug::not_woken && entry.command.empty()) {
+      entry.time.since_founding = raft::Duration(static_cast<std::int64_t>(store.state().time));
     } else if (bug == Bug::own_reads && is(Kind::mark_read)) {
       Bytes marks;
       append_mark({other_key(process), {}}, marks);
@@ -140,6 +145,7 @@ TEST_CASE("the key-value store survives whole clusters under faults", "[sim][kv]
   CHECK(campaign.proven > 1);
   CHECK(campaign.ghost_records > 0);
   CHECK(campaign.versions == std::set<std::uint32_t>{1, 2, 3, 4, 5});
+  CHECK(campaign.wakings > 0);
   CHECK(campaign.pins > 50);
   CHECK(campaign.has_kept_promise);
 }
@@ -179,7 +185,7 @@ TEST_CASE("a machine that takes a copy of a refused command for a new attempt is
 
 TEST_CASE("a store whose nodes disagree on what is gone is noticed", "[sim][kv][mutant]") {
   const Bug bug = GENERATE(Bug::own_clock, Bug::own_limit, Bug::forgotten_tick, Bug::own_reads,
-                           Bug::old_rules, Bug::no_refusals, Bug::false_event);
+                           Bug::old_rules, Bug::no_refusals, Bug::false_event, Bug::not_woken);
   CAPTURE(static_cast<int>(bug));
   std::uint64_t processes = 0;
   Setup setup;

@@ -36,6 +36,8 @@ class CheckedStore {
   std::uint64_t successful_retries() const { return successful_retries_; }
   /// How often it has held a pinned key after an entry.
   std::uint64_t pins_seen() const { return pins_seen_; }
+  /// How often keys have gone at an entry that is no command.
+  std::uint64_t wakings() const { return wakings_; }
   /// The first violation.
   const std::optional<std::string>& violation() const { return violation_; }
 
@@ -61,6 +63,19 @@ class CheckedStore {
     check_refusal(state_before, entry, command, reply);
     if (!twin_ && entry.index.value % 3 == 0) watch();
     return reply;
+  }
+
+  void on_time(const raft::AppliedEntry& entry) {
+    const Items before = items_of(judged());
+    const State state_before = judged().state();
+    raft::AppliedEntry told = entry;
+    Bytes tick = encode(Command{});
+    if (tamper_) tamper_(*store_, told, tick);
+    store_->machine().on_time(told);
+    if (twin_) twin_->machine().on_time(told);
+    check_keys(before, {}, entry.time);
+    check_pins(before, state_before, {}, {});
+    wakings_ += before.size() != items_of(judged()).size() ? 1U : 0U;
   }
 
   /// A store on disk has committed.
@@ -90,6 +105,8 @@ class CheckedStore {
   }
 
  private:
+  static constexpr raft::Duration wake_delay_max = std::chrono::milliseconds(100);
+
   using Items = std::map<Bytes, Item, std::less<>>;
 
   static Items items_of(const Store& store) {
@@ -116,6 +133,12 @@ class CheckedStore {
     };
     for (const auto& [key, item] : after) {
       if (is_over(item)) fail(key + " is due and still there");
+      if (item.expires == LogTime{}) continue;
+      // Without a deadline, libraft would not tell the store the time of a term's first entry.
+      const auto asked = judged().machine().next_deadline();
+      if (!asked || asked->time.since_founding > item.expires.since_founding + wake_delay_max) {
+        fail("the store does not ask to be woken for " + key);
+      }
     }
     for (const auto& entry : before) {
       const auto names_it = [&](const Operation& operation) {
@@ -178,6 +201,11 @@ class CheckedStore {
     if (!replies || !kept || kept->size() != replies->size()) return fail("a reply is malformed");
     for (std::size_t at = 0; at < std::min(command.size(), replies->size()); ++at) {
       const Reply& reply = (*replies)[at];
+      const auto old = before.find(command[at].key);
+      if (old != before.end() && old->second.expires != LogTime{} &&
+          old->second.expires <= entry.time && has_seen(command[at], reply, old->second)) {
+        fail("a command sees the overdue key " + old->first);
+      }
       if ((*kept)[at].outcome != reply.outcome) fail("a session remembers another outcome");
       const bool reads = command[at].kind == Kind::get || command[at].kind == Kind::touch;
       if (!reads || reply.outcome != Outcome::found) continue;
@@ -186,6 +214,15 @@ class CheckedStore {
       const bool must_forget = entry.version.machine >= 2;
       if (must_forget && !(*kept)[at].value.empty()) fail("a session remembers a value");
     }
+  }
+
+  // Whether the reply shows that the operation has found this item.
+  static bool has_seen(const Operation& operation, const Reply& reply, const Item& item) {
+    if (!traits_of(operation.kind).needs_key) return false;
+    const bool has_counted_on = operation.kind == Kind::increment &&
+                                reply.outcome == Outcome::found && reply.value != operation.value;
+    return has_counted_on || reply.change_index == item.change_index ||
+           reply.outcome == Outcome::replaced || reply.outcome == Outcome::deleted;
   }
 
   void check_refusal(const State& before, const raft::AppliedEntry& entry, const Command& command,
@@ -245,6 +282,7 @@ class CheckedStore {
   std::optional<std::string> violation_;
   std::uint64_t refusals_ = 0;
   std::uint64_t pins_seen_ = 0;
+  std::uint64_t wakings_ = 0;
   std::uint64_t successful_retries_ = 0;
   // The watcher: the values that it knows, and where it reads on.
   std::map<Bytes, Bytes> watched_;

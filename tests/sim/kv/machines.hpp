@@ -32,6 +32,8 @@ class Forwarding : public Interface {
   bool applies_again(const raft::AppliedEntry& entry, BytesView remembered) const override {
     return real_.applies_again(entry, remembered);
   }
+  std::optional<raft::Deadline> next_deadline() const override { return real_.next_deadline(); }
+  void on_time(const raft::AppliedEntry& entry) override { checked_.on_time(entry); }
   void expect(std::span<const BytesView> commands) override { real_.expect(commands); }
   std::unique_ptr<raft::SnapshotReader> capture() override { return real_.capture(); }
   std::unique_ptr<raft::SnapshotReader> capture_for_digest() override {
