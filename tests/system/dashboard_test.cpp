@@ -182,7 +182,7 @@ TEST_CASE("the dashboard asks for a token, and for another where its rights end"
   browser.wait_text("#keys", "name");
   CHECK(cluster.client(1).get("/v1/kv/name").body == "text");
   CHECK(browser.text("#warning").empty());
-  std::ofstream(tokens) << "admin null\n";
+  std::ofstream(tokens) << "admin all\nadmin null\n";
   browser.wait_text("#warning", "The next start of this node would fail");
 }
 
