@@ -61,7 +61,9 @@ class Mixed(Rolling):
         one.binary = three.binary = first
         two.binary = self.spare.binary = second
         join = f"--join={one.http}"
-        wait_ready([one.start("--bootstrap", *self.flags)], PATIENCE)
+        # Alone and without the hold, today's release would raise the version at once.
+        hold = [f"--hold-version={self.old_version}"] * (first == self.new)
+        wait_ready([one.start("--bootstrap", *self.flags, *hold)], PATIENCE)
         wait_voters([one, two.start(*self.flags, join), three.start(*self.flags, join)], PATIENCE)
         self.load = Load(self.nodes)
         self.load.go_on(50)
