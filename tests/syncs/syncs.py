@@ -81,6 +81,7 @@ class Row:
     unsynced: Sequence[str] = ()  # What a killed process or the caller has left unsynced.
     barriers: Sequence[str] = ()  # The calls that rely on all changes before them.
     excused: dict[str, str] = field(default_factory=dict)
+    optional: Sequence[str] = ()  # The syncs that a file system may lack (ENOTSUP).
 
 
 def snapshot_rows() -> Iterator[Row]:
@@ -183,7 +184,7 @@ def server_rows() -> Iterator[Row]:
     yield Row("kvserver.replace-within-disk", steps("move-node-files"),
               [files, shell("mv data/log disk; ln -s ../disk data/log; mkdir disk/folder")],
               barriers=["remove disk/CURRENT", "rename data/identity *"])
-    yield Row("kvserver.certificates", certify)
+    yield Row("kvserver.certificates", certify, optional=["sync .", "sync new", "sync new/tls"])
     yield Row("kvserver.renewal", command(KVSERVER, "certificates", "--dir=new/tls", "--renew"),
               [certify])
 
@@ -210,7 +211,8 @@ def attempt(row: Row, prepared: Path, **variables: str) -> Call | None:
     shutil.rmtree(folder)
 
     failed = next((call for call in calls if call.who == "failed"), None)
-    is_ignored = failed is not None and matches(failed, IGNORED)
+    is_lacking = variables["FAIL_WITH"] == str(errno.ENOTSUP)
+    is_ignored = failed is not None and (is_lacking or matches(failed, IGNORED))
     faults = []
     if failed is None or is_ignored:
         if code != 0:
@@ -246,6 +248,8 @@ def check(row: Row, prepared: Path) -> int:
         # Other calls may be repeated once there is space, but a sync may not.
         if failed.verb != "rename" and not matches(failed, IGNORED):
             attempt(row, prepared, FAIL_AT=str(number), FAIL_WITH=str(errno.ENOSPC))
+        if matches(failed, row.optional):
+            attempt(row, prepared, FAIL_AT=str(number), FAIL_WITH=str(errno.ENOTSUP))
     expect(number > 1, "the shim has seen no sync or rename")
     return number - 1
 
