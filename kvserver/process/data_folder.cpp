@@ -136,14 +136,15 @@ Failure sync_file(const fs::path& path) {
   if (file < 0) return {};  // It is gone, or it is a parent that this user may not read.
   const int error = ::fsync(file) != 0 ? errno : 0;
   ::close(file);
-  if (error == 0 || error == EINVAL || error == ENOTSUP) return {};
+  // Any other error says that this file system has no such sync.
+  if (error != EIO && error != ENOSPC && error != EDQUOT) return {};
   return {exit_code::storage, cannot("sync", path, error).text};
 }
 
 // Syncs a file, or a folder with all that the node keeps in it.
 Failure sync_tree(const fs::path& path) {
-  // Closing a descriptor of RocksDB's lock file would release the lock.
-  if (path.filename() == "LOCK") return {};
+  // Closing a descriptor of RocksDB's lock file would release the lock. libraft syncs "synced".
+  if (path.filename() == "LOCK" || path.filename() == "synced") return {};
   std::error_code ignored;
   for (const fs::path& file : node_files_in(path, ignored)) {
     if (fs::is_symlink(file, ignored)) continue;
