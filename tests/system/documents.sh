@@ -22,6 +22,7 @@ kvserver() {
   # A founder cannot be ready before the other members are started.
   data=$(sed -n 's/^data = \([^ ]*\).*/\1/p' <<<"$settings")
   if grep -q '^members = [^ ]' <<<"$settings" && [ ! -e "$data" ]; then url=${url/readyz/livez}; fi
+  url=${url/readyz/${awaited:-readyz}}
   setpriv --pdeathsig KILL "$SERVER" "$@" >>servers.log 2>&1 &
   started=$!
   for _ in $(seq 300); do

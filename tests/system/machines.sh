@@ -34,10 +34,11 @@ systemctl() {
   esac
   case $1 in
     start | restart | enable)
+      # The real start waits for no leader, which a node lacks after all were stopped.
       command=$(sed -n 's/^ExecStart=[^ ]* //p' "$REPOSITORY/kvserver/ops/kvserver@.service")
       command=${command//%i/${unit#*@}}
       # shellcheck disable=SC2086
-      kvserver ${command//=\//=$PWD/}
+      awaited=$([ "$1" != start ] || echo livez) kvserver ${command//=\//=$PWD/}
       process_of[$unit]=$started
       ;;
   esac
