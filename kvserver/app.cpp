@@ -278,6 +278,7 @@ class App {
   raft::GroupOptions group_options(raft::Founding founding) const {
     raft::GroupOptions options;
     options.founding = std::move(founding);
+    options.founding.adds_backup_age = !options_.keep_ttls;
     options.attributes = http_address();
     // The other founders tell their HTTP addresses once the cluster has a leader.
     for (raft::InitialMember& member : options.founding.initial_members) {

@@ -31,6 +31,7 @@ struct Options {
   std::vector<raft::InitialMember> members;  ///< The founders, by ascending id; empty: none.
   bool bootstrap = false;
   std::string restore;              ///< A backup to found the cluster on; empty: none.
+  bool keep_ttls = false;           ///< The age of that backup does not count against its keys.
   std::vector<raft::Address> join;  ///< HTTP addresses.
   bool join_names_https = false;    ///< One of them has https://, or implies it.
   bool join_is_remote = false;      ///< One of them has no scheme, and is not loopback.

@@ -142,6 +142,7 @@ TEST_CASE("wrong usage ends with exit code 2 and names what is wrong", "[http][o
       {{"--node=1", "--members=1=a:1,2=b:1"}, "--raft=a:1"},
       {{"--node=1", "--members=1=127.0.0.1:6000,2=b:1"}, "expected its Raft address"},
       {{"--node=1", "--members=1=127.0.0.1:7000,2=b:1", "--bootstrap"}, "choose"},
+      {{"--node=1", "--bootstrap", "--keep-ttls"}, "needs --restore"},
       {{"--node=1", "--join=h"}, "--join=h"},
       {{"--node=1", "--join=h:1,,h:2"}, "--join"},
       {{"--node=1", "--join=,"}, "--join"},

@@ -1,6 +1,7 @@
 """No start founds a second cluster. Each case follows the step that a refusal names."""
 import shutil
 import subprocess
+import time
 
 from cases import ADMIN, expect_in, output_of, run, wait_logged, write
 from rig.checks import PATIENCE, expect, wait_for
@@ -144,6 +145,17 @@ def test_a_backup_on_the_wrong_node_yields_no_empty_cluster(one: Node) -> None:
     wait_logged(one.start(flags, "--restore=backup"), "--restore is ignored")
     lines = [line for line in one.logged().splitlines() if "--restore is ignored" in line]
     expect_in(lines[-1], " warning ")
+
+
+def test_a_restore_brings_back_expired_keys_only_on_request(one: Node) -> None:
+    fill([one.start("--bootstrap")])
+    ask_until(one, (201,), "PUT", "/v1/kv/brief?ttl=8s", "x")
+    (one.folder / "backup").write_bytes(one.ask("GET", "/v1/snapshot").body)
+    time.sleep(8)
+    for flags, status in (([], 404), (["--keep-ttls"], 200)):
+        wipe(one)
+        expect_data(one.start("--bootstrap", "--restore=backup", *flags))
+        expect(one.ask("GET", "/v1/kv/brief").status == status, f"{flags}: no {status}")
 
 
 def test_data_at_another_level_yields_no_empty_cluster(one: Node) -> None:
