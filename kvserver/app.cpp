@@ -192,6 +192,9 @@ class App {
 
   Failure reload_tokens(std::vector<std::string>& warnings) {
     if (!secrets_.tokens) return {};
+    if (is_being_written(options_.token_file)) {
+      return {exit_code::usage, "another process still writes " + options_.token_file};
+    }
     const auto [tokens, outcome] = secrets_.tokens->reload(options_.token_file);
     if (tokens) secrets_.tokens = tokens;
     if (outcome) {

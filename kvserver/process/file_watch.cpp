@@ -1,8 +1,16 @@
 #include "kvserver/process/file_watch.hpp"
 
+#include <fcntl.h>
 #include <sys/stat.h>
+#include <sys/statfs.h>
+#include <unistd.h>
 
+#include <cerrno>
 #include <chrono>
+#include <csignal>
+#include <cstdint>
+#include <cstdlib>
+#include <ctime>
 #include <utility>
 
 namespace kv {
@@ -24,6 +32,25 @@ std::string state_of_files(const std::vector<std::string>& files) {
 }
 
 }  // namespace
+
+// Linux refuses a read lease on a file that is open for writing. NFS and SMB also refuse it for
+// other reasons.
+bool is_being_written(const std::string& file) {
+  struct stat status {};
+  struct statfs system {};
+  if (::stat(file.c_str(), &status) != 0 || ::statfs(file.c_str(), &system) != 0) return false;
+  for (const std::uint32_t nfs_or_smb : {0x6969U, 0xff534d42U, 0xfe534d42U}) {
+    if (static_cast<std::uint32_t>(system.f_type) == nfs_or_smb) return false;
+  }
+  if (!S_ISREG(status.st_mode) || std::abs(std::time(nullptr) - status.st_ctime) > 60) return false;
+  const int descriptor = ::open(file.c_str(), O_RDONLY | O_CLOEXEC);
+  if (descriptor < 0) return false;
+  // A writer that arrives during the lease would raise SIGIO, which ends the process.
+  const bool is_refused = ::fcntl(descriptor, F_SETSIG, SIGURG) == 0 &&
+                          ::fcntl(descriptor, F_SETLEASE, F_RDLCK) != 0 && errno == EAGAIN;
+  ::close(descriptor);
+  return is_refused;
+}
 
 FileWatch::FileWatch(std::vector<std::string> files, std::function<void()> on_change,
                      std::chrono::milliseconds interval)

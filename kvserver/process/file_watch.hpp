@@ -12,6 +12,10 @@
 
 namespace kv {
 
+/// Whether a process has changed the file within the last minute, and still has it open for
+/// writing. Linux tells that only to the file's owner, and not on a network file system.
+bool is_being_written(const std::string& file);
+
 /// Polls files for changes. It uses a dedicated thread, because file system calls may block.
 class FileWatch {
  public:

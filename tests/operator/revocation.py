@@ -68,6 +68,15 @@ def test_a_missing_or_unfinished_file_changes_nothing(node: Node) -> None:
     expect(rights(node, APP) == "a", "a complete file needs its last line break")
 
 
+def test_a_copy_that_stalls_between_two_lines_revokes_nothing(node: Node) -> None:
+    start(node)
+    with (node.folder / "tokens").open("w") as copy:
+        print(OWN, end="", file=copy, flush=True)
+        wait_logged(node, "still writes")
+        expect(rights(node, APP) == "ab", "an unfinished copy revokes a token")
+    wait_for([node], lambda: rights(node, APP) == "", "the finished copy revokes it", PATIENCE)
+
+
 def test_tokens_and_certificates_reload_apart(node: Node) -> None:
     start(node)
     node.token = ADMIN
