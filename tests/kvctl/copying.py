@@ -53,13 +53,15 @@ COPY = block_with("kvctl.md", "kvctl list shop/")
 
 def the_manual_names_the_largest_keys(kvctl):
     kvctl(IMPORT, data=b"".join(line(f'a "ttl": "size":{n}', "v" * 100 * n) +
-                                line(f"b:{n}", "v" * 100 * n, ttl=3600) for n in range(12)))
+                                line(f"b:{n}", "v" * 100 * n, ttl=3600) +
+                                line(f"c:{n}", "v" * 100 * n, ttl=3600, pin=True)
+                                for n in range(12)))
     largest = block_with("operations.md", "kvctl list --keys")
     run_manual(kvctl, "kvctl() { return 4; }" + largest, code=4)
     shown = run_manual(kvctl, largest).decode().splitlines()
     same([(row.split()[0], json.loads(row.split(" ", 2)[2])["key"]) for row in shown],
          [(kind, f"{name}:{n}") for kind, name in (("expiring", "b"),
-                                                   ("permanent", 'a "ttl": "size"'))
+                                                   ("permanent", 'a "ttl": "size"'), ("pinned", "c"))
           for n in range(11, 1, -1)])
     same(sum(each["size"] for each in kvctl.json("list --keys")), kvctl.target.status()["bytes"])
 
@@ -80,6 +82,29 @@ def a_prefix_arrives_equal(kvctl):
         expect(ttl - 600 < left <= ttl + 1, f"{key!r:.50} has the ttl {left} instead of {ttl}")
     same(stored(kvctl, "shop/n"), {f"shop/n{number:04}": "v" for number in range(1100)})
     same(kvctl("delete shop/ --prefix"), b"1105\n")
+
+
+def pins_are_set_shown_kept_and_copied(kvctl):
+    def pinned():
+        return [each["key"][5:] for each in kvctl.json("list shop/ --keys") if each.get("pin")]
+
+    for words in ("put shop/a v --pin --ttl=1h", "incr --pin shop/b --ttl=1h", "put shop/c v",
+                  "touch shop/c 1h --pin=yes", "put shop/d v --cas=0 --ttl=1m",
+                  "put shop/no v --cas=0 --ttl=1m --pin=false", "put shop/e v --ttl=1h",
+                  "incr shop/none --ttl=1m --pin=false", "touch shop/e keep --pin",
+                  "put shop/a w --ttl=keep", "incr shop/b --ttl=keep"):
+        kvctl(words)
+    same(pinned(), list("abcde"))
+    kept = kvctl.json("get shop/a")[0]
+    same((kept["value"], kept["pin"], 3000 < kept["ttl"] <= 3600), ("w", True, True))
+    expect("pin" not in kvctl.json("get shop/no")[0], "get shows a pin that the key lacks")
+    kvctl.fails(3, "precondition_failed", "put shop/absent v --ttl=keep")
+    kvctl.fails(2, "--pin is true or false", "put shop/a v --pin=maybe")
+    listed = kvctl("list shop/ --json").splitlines(keepends=True)
+    kvctl("delete shop/ --prefix")
+    for part in (listed[:1], listed[1:]):  # One key travels in a PUT, and several in a batch.
+        kvctl(IMPORT, data=b"".join(part))
+    same([pinned(), kvctl("delete shop/ --prefix")], [list("abcde"), b"7\n"])
 
 
 def a_copy_fails_if_its_list_ends_early(kvctl):
@@ -212,7 +237,7 @@ def a_failed_write_names_its_line(kvctl):
 # The first case needs an empty target, and the last one fills it.
 CASES = [the_manual_names_the_largest_keys, a_prefix_arrives_equal,
          a_copy_fails_if_its_list_ends_early, a_copy_within_a_cluster_does_not_read_its_own_writes,
-         exports_of_other_stores_are_converted,
+         exports_of_other_stores_are_converted, pins_are_set_shown_kept_and_copied,
          ordinary_json_is_read_unless_it_is_cut_short, a_long_array_is_not_held_in_memory,
          an_edited_file_is_read_and_can_be_read_again, an_expired_key_never_becomes_permanent,
          a_bad_line_stops_the_import_after_the_lines_before_it, a_failed_write_names_its_line]

@@ -14,7 +14,8 @@ from rig.checks import PATIENCE, expect
 from rig.process import scratch
 
 MANUAL = Path(__file__).resolve().parents[2] / "docs/server"
-TOOLS = "apt-get chown cp docker install kubectl kvctl kvserver mv rm runuser scp sed sudo systemctl".split()
+TOOLS = ("apt-get chown cp docker install kubectl kvctl kvserver mv rm runuser scp sed sudo "
+         "systemctl").split()
 # The steps are counted in a file, since the blocks have subshells. A step that reads a pipe waits
 # for its end, and is marked. No real program can run.
 MOCKS = "".join(f'{tool}() {{ step {tool} "$@"; }}\n' for tool in TOOLS) + r"""

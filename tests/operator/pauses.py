@@ -39,7 +39,8 @@ def test_only_a_write_pays_for_its_wait_during_a_pause(node: Node) -> None:
                 ("PUT", "/v1/kv/late?timeout=1s", bytes(60_000), 504),
                 ("GET", "/set?key=late&value=old&timeout=1s", None, 504),
                 ("PUT", "/v1/kv/patient?timeout=5m", b"", 200),
-                ("GET", "/v1/kv/patient?timeout=1500ms", None, 200)]
+                ("GET", "/v1/kv/patient?timeout=1500ms", None, 200),
+                ("GET", "/v1/snapshot?timeout=1500ms", None, 200)]
     for node.flags in (["--io-threads=0"], ["--io-threads=2"], tls):
         wait_ready([node.start("--bootstrap")], PATIENCE)
         node.ask("PUT", "/v1/kv/patient?timeout=5m", b"")

@@ -25,7 +25,7 @@ def fill(node: Node) -> None:
 
 def check_machine_refuses(slow: Node) -> None:
     for reply in (put(slow, "more", VALUE),
-                  slow.ask("POST", "/v1/kv/0?op=touch&ttl=60&timeout=60s"),
+                  slow.ask("POST", "/v1/kv/0?op=touch&ttl=60&pin=true&timeout=60s"),
                   slow.ask("POST", "/v1/kv/count?op=incr&timeout=60s"),
                   slow.ask("POST", "/v1/batch?timeout=60s", '[{"op":"put","key":"b","value":""}]')):
         expect(reply.status == 507 and reply.json()["code"] == "memory_full", f"got {reply}")

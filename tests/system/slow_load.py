@@ -167,14 +167,11 @@ def writes_are_forwarded_and_the_node_reports(binary: str) -> None:
         scene.expect_equal_replicas()
 
 
-def a_write_that_may_not_fit_waits(binary: str) -> None:
-    """The state machine would store it, and then evict it together with all other keys."""
+def a_write_that_cannot_fit_is_refused(binary: str) -> None:
     with before_the_load(binary, "--max-value=2MiB") as scene:
         scene.load_half()
-        write = scene.send("PUT", "/v1/kv/huge?ttl=1h", 30 * VALUE)
-        scene.expect_waiting([write])
+        expect_answer(scene.send("PUT", "/v1/kv/huge?ttl=1h", 30 * VALUE), 507, b"", "the write")
         scene.load_rest()
-        expect_answer(write, 507, b"", "the write")
 
 
 def watchers_learn_that_they_missed_events(binary: str) -> None:
@@ -248,7 +245,7 @@ def reads_wait_while_the_load_lacks_descriptors(binary: str) -> None:
 
 
 CASES = [reads_wait_and_see_only_the_new_data, writes_are_forwarded_and_the_node_reports,
-         a_write_that_may_not_fit_waits, watchers_learn_that_they_missed_events,
+         a_write_that_cannot_fit_is_refused, watchers_learn_that_they_missed_events,
          a_kill_loses_nothing, a_second_snapshot_loses_nothing,
          a_failed_load_stops_the_node_and_ends_the_reads,
          reads_wait_while_the_load_lacks_descriptors]
