@@ -6,12 +6,13 @@
 namespace kvctl {
 namespace {
 
-// Whether the server answers `call` with 404, or with a page other than kvserver's version. Any
-// other error proves nothing, because a proxy in front of a kvserver may send it.
+// Whether the server answers `call` with a 404, 410 or 412 that no kvserver has made, or with a
+// page other than kvserver's version. Any other error proves nothing, because a proxy may send it.
 bool has_foreign_answer(Cache& server, const Cache::Call& call) try {
   return !server.request(call).body().starts_with("kvserver ");
 } catch (const Cache::Error& error) {
-  return error.status == 404 && error.code != "not_found";
+  if (error.status == 404) return error.code != "not_found";
+  return (error.status == 410 || error.status == 412) && error.code.empty();
 }
 
 }  // namespace

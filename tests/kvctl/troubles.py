@@ -62,7 +62,7 @@ def another_server_is_not_believed(programs):
              "incr n", "touch k 1h", "watch", "members", "members add 4 a:1 a:2", "transfer",
              "members remove 3", "members replace 3 4 a:1 a:2", "compare", "trust 1", "backup b"]
     with running(programs, 0) as (kvctl, _):
-        for read, write in ((200, 200), (404, 404), (404, 501)):
+        for read, write in ((200, 200), (404, 404), (404, 501), (410, 410), (412, 412)):
             with web_server(lambda method, *_: page(read if method == "GET" else write)) as address:
                 flags = f"--urls={address} {PATIENT}"
                 for line in lines:
