@@ -117,6 +117,30 @@ def old_voters_stay_while_the_new_ones_are_apart(_: None) -> None:
         expect_completion(leader, new)
 
 
+def replacement_is_refused_while_the_new_voters_reach_only_the_leader(_: None) -> None:
+    with founded(3) as cluster:
+        leader = cluster.leader()
+        old, followers = list(cluster.nodes), cluster.others(leader)
+        new = [cluster.add() for _ in range(3)]
+        voters = json.dumps([{"id": node.number, "http": node.http,
+                              "raft": node.flags[-1].partition("=")[2]} for node in new])
+        with cluster.network.holding(links(new, followers)):
+            for node in new:
+                node.start("--join=wait")
+            wait_for(new, lambda: all(node.status() for node in new), "they listen", PATIENCE)
+
+            def is_refused() -> bool:
+                reply = leader.ask("PUT", "/v1/cluster/members?timeout=3s", voters)
+                expect(reply.status in (409, 504), f"the replacement gets {reply}")
+                return reply.status == 409 and "reaches no majority" in reply.json()["detail"]
+
+            cluster.wait(is_refused, "the change is refused")
+            expect(all(role(leader, node) == "voter" for node in old), "the voters have changed")
+        reply = leader.ask("PUT", "/v1/cluster/members?timeout=60s", voters, timeout=PATIENCE)
+        expect(reply.status == 204, f"with open links the replacement gets {reply}")
+        expect_completion(leader, new)
+
+
 def learner_that_reaches_only_the_leader_gets_no_vote(_: None) -> None:
     with founded(3) as cluster:
         leader = cluster.leader()
@@ -213,6 +237,7 @@ def full_cache_with_similar_limits_gets_no_such_warning(_: None) -> None:
 
 
 CASES = [leader_stays_while_its_followers_are_apart, old_voters_stay_while_the_new_ones_are_apart,
+         replacement_is_refused_while_the_new_voters_reach_only_the_leader,
          learner_that_reaches_only_the_leader_gets_no_vote,
          transfer_succeeds_while_commits_stand_still,
          transfer_succeeds_at_a_leader_that_has_never_committed, voter_with_a_small_limit_is_named,
