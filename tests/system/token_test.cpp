@@ -41,7 +41,7 @@ TEST_CASE("tokens let clients and nodes in until they are taken back", "[S04][sy
            [&] { return has_status(first.get("/v1/kv/a"), {401}, {200}); });
   CHECK(cluster.client(2).get("/v1/kv/a").body == "1");
   cluster.wait_logged(2, "files of TLS and tokens reloaded");
-  CHECK_THAT(cluster.log(2), Catch::Contains("line 2 lacks its token") &&
+  CHECK_THAT(cluster.log(2), Catch::Contains("line 3 lacks its token") &&
                                  Catch::Contains("begins as a comment or a variable"));
   CHECK(cluster.log(2).find("second") == std::string::npos);
 }
