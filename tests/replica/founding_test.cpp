@@ -662,6 +662,31 @@ TEST_CASE("who founds alone waits for a call, and asks the caller", "[replica][f
   }
 }
 
+// Catches a second cluster beside members of a release whose hellos this node cannot read.
+TEST_CASE("a dialler of another wire version postpones a bootstrap", "[replica][founding]") {
+  Three nodes;
+  nodes.one.quiet = nodes.two.quiet = founding_quiet;
+  const auto [is_alone, is_founder] =
+      GENERATE(table<bool, bool>({{true, true}, {false, true}, {false, false}}));
+  Life& dialled = is_founder ? nodes.one : nodes.two;
+  const GroupOptions both = Three::list({1, 2});
+  const GroupOptions first = is_alone ? Three::list({1}) : both;
+  REQUIRE(nodes.one.begin(first));
+  REQUIRE(nodes.two.begin(is_alone ? Three::list({2}) : both));
+  const auto founds_within = [&](Duration time) {
+    for (; time > Duration{0}; time -= seconds(1)) {
+      for (Life* life : {&nodes.two, &nodes.one}) life->tick(seconds(1));
+    }
+    return nodes.one.beginning->take_founded().has_value();
+  };
+  for (int dials = 0; dials < 5; ++dials) {
+    dialled.beginning->dialled_by_other_version("10.0.0.9");
+    CHECK_FALSE(founds_within(other_version_quiet - seconds(1)));
+  }
+  CHECK_THAT(dialled.lines.back(), Catch::Contains("10.0.0.9 to be upgraded or stopped"));
+  CHECK(founds_within(seconds(3)));
+}
+
 // --- on the disk ---
 
 // Would catch a founder that a power cut leaves with a cluster and no log: it counts as a member,
