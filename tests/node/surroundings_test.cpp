@@ -130,7 +130,7 @@ TEST_CASE("a node warns of a CA that it cannot read, and prints no key", "[node]
   int warnings = 0;
   NodeOptions options{.id = {1}, .data_dir = "data", .listen = "127.0.0.1:0", .tls = tls};
   options.log = [&](LogLevel, std::string_view, std::string_view line) {
-    if (line.ends_with("a byte order mark precedes it")) ++warnings;
+    if (line.find("byte order mark") != line.npos) ++warnings;
   };
   boost::asio::io_context context{1};
   CHECK(Node::open(context, options).value()->reload_tls());

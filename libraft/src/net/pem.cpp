@@ -1,29 +1,31 @@
 #include <libraft/detail/pem.hpp>
 
+#include <openssl/err.h>
+#include <openssl/pem.h>
+
+#include <cstddef>
 #include <filesystem>
 #include <fstream>
-#include <string_view>
+#include <memory>
 #include <system_error>
 
 namespace raft::detail {
 namespace {
 
-// OpenSSL accepts a byte order mark only in the first line that it reads for a block.
-std::string_view why_skipped(std::string_view line, bool is_first_line) {
-  using namespace std::string_view_literals;
-  constexpr std::string_view byte_order_mark = "\xef\xbb\xbf";
-  const auto has = [line](std::string_view part) { return line.find(part) != line.npos; };
-  if (has("-\0B\0E\0G\0I\0N"sv)) return "it is UTF-16; save it as UTF-8";
-  if (has("\x30\x82")) return "it is DER; convert it to PEM with openssl";
-  if (!has("-----BEGIN ")) return {};
-  if (has("\r-----END ")) return "its lines end with CR alone";
-  if (is_first_line && line.starts_with(byte_order_mark)) line.remove_prefix(3);
-  const std::string_view before = line.substr(0, line.find("-----BEGIN "));
-  if (before.empty()) return {};
-  if (before.ends_with(byte_order_mark)) return "a byte order mark precedes it";
-  if (before.find_first_not_of(" \t") == before.npos) return "its lines are indented";
-  const bool is_commented_out = before.find_first_not_of("# \t") == before.npos;
-  return is_commented_out ? "" : "other text precedes -----BEGIN on its line";
+std::size_t blocks_that_load(const std::string& file) {
+  const std::unique_ptr<BIO, decltype(&BIO_free)> input(BIO_new_file(file.c_str(), "r"), &BIO_free);
+  std::size_t count = 0;
+  char* name = nullptr;
+  char* header = nullptr;
+  unsigned char* data = nullptr;
+  for (long bytes = 0; input && PEM_read_bio(input.get(), &name, &header, &data, &bytes) == 1;) {
+    OPENSSL_free(name);
+    OPENSSL_free(header);
+    OPENSSL_clear_free(data, static_cast<std::size_t>(bytes));
+    ++count;
+  }
+  ERR_clear_error();
+  return count;
 }
 
 }  // namespace
@@ -32,13 +34,15 @@ std::string skipped_certificate(const std::string& file) {
   std::error_code ignored;
   if (!std::filesystem::is_regular_file(file, ignored)) return {};
   std::ifstream lines(file, std::ios::binary);
-  bool is_first_line = true;
+  std::size_t blocks = 0;
   for (std::string line; std::getline(lines, line);) {
-    const std::string_view why = why_skipped(line, is_first_line);
-    if (!why.empty()) return "a certificate in " + file + " is ignored, since " + std::string(why);
-    is_first_line = line.starts_with("-----END ");
+    // Binary data counts as a block. A block that is commented out does not.
+    if (line.find('\0') != line.npos || line.find("-----BEGIN ") < line.find('#')) ++blocks;
   }
-  return {};
+  if (blocks_that_load(file) >= blocks) return {};
+  return "a certificate in " + file +
+         " is ignored; each must be PEM in UTF-8, not DER or UTF-16, with no byte order mark, "
+         "blanks or other text before -----BEGIN, and with no line that ends in CR alone";
 }
 
 }  // namespace raft::detail

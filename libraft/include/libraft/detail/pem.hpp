@@ -5,7 +5,7 @@
 
 namespace raft::detail {
 
-/// Returns a warning that names the file and the cause. It is empty if nothing is skipped, or if
+/// Returns a warning that names the file and the causes. It is empty if nothing is skipped, or if
 /// the file is not a regular one: a pipe can be read only once.
 std::string skipped_certificate(const std::string& file);
 
