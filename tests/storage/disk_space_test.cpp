@@ -3,6 +3,8 @@
 #include <filesystem>
 #include <fstream>
 
+#include <sys/stat.h>
+
 #include "temporary_folder.hpp"
 
 namespace raft::disk_space_cases {
@@ -38,6 +40,17 @@ TEST_CASE("the next life takes over the reserve", "[storage][space]") {
   TemporaryFolder folder;
   DiskSpace(folder.path(), reserve_bytes).restore_reserve();
   CHECK(DiskSpace(folder.path(), reserve_bytes).give_up_reserve());
+}
+
+TEST_CASE("a reserve that a copy has made sparse is allocated again", "[storage][space]") {
+  TemporaryFolder folder;
+  const std::string reserve = folder / "reserve";
+  std::ofstream(reserve).close();
+  std::filesystem::resize_file(reserve, reserve_bytes);
+  DiskSpace(folder.path(), reserve_bytes).restore_reserve();
+  struct stat facts {};
+  REQUIRE(::stat(reserve.c_str(), &facts) == 0);
+  CHECK(static_cast<std::uint64_t>(facts.st_blocks) * 512 >= reserve_bytes);
 }
 
 // Would catch: a node that a full disk has brought down and that finds no space to start again.
