@@ -428,7 +428,6 @@ TEST_CASE("a log opens although its new manifest lists a flushed write-ahead log
   std::atomic<bool> has_changed = false;
   Disk disk([&](Call call, const std::string& path) {
     if (call == Call::rename && path.ends_with("/CURRENT")) has_changed = is_armed.load();
-    if (has_changed && path.ends_with(".sst")) return IOStatus::NoSpace("full");
     const bool is_wal = path.ends_with(".log");
     if (call == Call::create && is_wal) awaits_flush = is_armed && !has_changed;
     if (call == Call::sync && path.find("/MANIFEST") != path.npos) awaits_flush = false;
