@@ -176,11 +176,52 @@ void lead_decliners(Cluster& cluster, const std::vector<NodeId>& ids) {
   cluster.run_for(100ms);
 }
 
+/// Nodes 2 and 3 decline to lead from the joint entry of this change on.
+void begin_declined(Cluster& cluster, const MembershipChange& change) {
+  lead_decliners(cluster, {});
+  REQUIRE(cluster.change(n1, change));
+  for (const NodeId id : {n2, n3}) cluster.decline(id, true);
+}
+
+// Would catch a change that is accepted although the leader knows that it cannot end.
+TEST_CASE("a change that takes the leader's vote is refused while no new voter could lead",
+          "[membership]") {
+  Cluster cluster(five_voters());
+  lead_decliners(cluster, {n2, n3, n4});
+  cluster.crash(n5);
+  cluster.run_for(2s);
+  const MembershipChange change = GENERATE(removing({n1}), demoting({n1}));
+  const Result<EntryId> refused = cluster.change(n1, change);
+  REQUIRE(refused.code() == Errc::conflict);
+  CHECK(refused.error().detail.starts_with("no new voter could succeed the leader: node 2 is"));
+  CHECK(refused.error().detail.ends_with("of the present voters, node 5 is down"));
+  cluster.decline(n4, false);
+  cluster.run_for(100ms);
+  REQUIRE(cluster.change(n1, change));
+  CHECK(cluster.run_until([&] { return cluster.leader() == n4; }, 100ms));
+}
+
+// Would catch a learner that counts as a successor only because it could not decline yet.
+TEST_CASE("a learner succeeds the leader only after its first report", "[membership]") {
+  Setup setup;
+  setup.learners = {n4};
+  Cluster cluster(setup);
+  cluster.hold_machine(n4);
+  lead_decliners(cluster, {});
+  MembershipChange change = removing({n1, n2, n3});
+  change.promote = {n4};
+  const Result<EntryId> refused = cluster.change(n1, change);
+  REQUIRE(refused.code() == Errc::conflict);
+  CHECK(refused.error().detail.ends_with("node 4 has not reported its links yet"));
+  cluster.release_machine(n4);
+  cluster.run_for(100ms);
+  CHECK(cluster.change(n1, change));
+}
+
 // Would catch a leader that leaves its group without a successor, or that never leaves.
 TEST_CASE("a leader keeps its vote while all new voters decline", "[membership]") {
   Cluster cluster;
-  lead_decliners(cluster, {n2, n3});
-  REQUIRE(cluster.change(n1, GENERATE(removing({n1}), demoting({n1}))));
+  begin_declined(cluster, GENERATE(removing({n1}), demoting({n1})));
   cluster.run_for(2s);
   REQUIRE(cluster.propose(n1, "x"));
   cluster.run_for(100ms);
@@ -198,8 +239,7 @@ TEST_CASE("a leader keeps its vote while all new voters decline", "[membership]"
 // Would catch a leader that takes a restart or a healing for a mended link.
 TEST_CASE("a voter that cannot repeat its decline does not end the wait", "[membership]") {
   Cluster cluster;
-  lead_decliners(cluster, {n2, n3});
-  REQUIRE(cluster.change(n1, removing({n1})));
+  begin_declined(cluster, removing({n1}));
   cluster.run_for(1s);
   NodeId successor = n2;
   SECTION("it has applied nothing since its restart") {

@@ -66,7 +66,7 @@ std::vector<NodeId> HandGroup::ids() const {
 
 void HandGroup::connect() {
   for (auto& [id, node] : nodes_) {
-    node->outbox.is_linked = true;
+    node->outbox.is_linked = node->driver.hears_heartbeats = true;
     for (const NodeId peer : ids()) {
       if (peer != id) node->replica->peer_connected(peer);
     }

@@ -84,12 +84,13 @@ struct HandDriver final : replica::Driver {
   }
   bool shares_heartbeats() const override { return lets_sleep; }
   std::optional<replica::LastHeartbeat> last_heartbeat(NodeId) override {
-    if (!lets_sleep) return std::nullopt;
+    if (!lets_sleep && !hears_heartbeats) return std::nullopt;
     return replica::LastHeartbeat{time.time_since_epoch(), time, time};
   }
 
   replica::Budgets shared;
   bool lets_sleep = false;
+  bool hears_heartbeats = false;      ///< Of all peers. `lets_sleep` implies it.
   bool is_out_of_time = false;        ///< A non-blocking state machine's entries wait meanwhile.
   bool has_time_for_one_job = false;  ///< Each apply job sets `is_out_of_time`.
   bool next_wake_throws = false;

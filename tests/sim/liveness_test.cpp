@@ -69,28 +69,6 @@ TEST_CASE("V38 does not expect a leader to know a silent voter's shortage", "[si
   }
 }
 
-TEST_CASE("V37 takes a cut for unnoticed only on a new connection, and not for long",
-          "[sim][liveness]") {
-  Profile profile = profile_of(3);
-  profile.allowed = {Fault::partition};
-  Yard yard(profile);
-  Stage stage(yard);
-  maintenance::LastingFaults faults(stage);
-  const std::vector<NodeId> ids = stage.followers();
-  const auto& peers = yard.world.node(ids[0]).process->host().connected();
-  yard.world.network().cut(ids[0], ids[1]);
-  yard.world.run_for(1s);
-  REQUIRE_FALSE(peers.contains(ids[1]));
-  yard.world.network().heal_all();
-  REQUIRE(yard.world.run_until([&] { return peers.contains(ids[1]); }, 10s));
-  const bool is_new = GENERATE(false, true);
-  if (!is_new) yard.world.run_for(3 * stage.timing.heartbeat);
-  faults.strike(ids[1], maintenance::LastingFaults::Kind::cut_off);
-  CHECK(faults.has_unnoticed_cut() == is_new);
-  yard.world.run_for(6s);
-  CHECK_FALSE(faults.has_unnoticed_cut());
-}
-
 TEST_CASE("a copy that an earlier comparison is just confirming is not A7", "[sim][liveness]") {
   Profile profile = profile_of(3, GENERATE(range<std::uint64_t>(1, 13)));
   profile.group.integrity.compare = true;

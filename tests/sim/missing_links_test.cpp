@@ -65,16 +65,22 @@ TEST_CASE("a leader keeps its vote until the network lets a successor win", "[si
   Profile profile = profile_of(3, GENERATE(range<std::uint64_t>(1, 5)));
   profile.late_turns = GENERATE(0U, 500U);
   Site site(profile);
-  site.world.run_for(1s);  // A cut is noticed late on a connection that has had no heartbeat.
   Ids newcomers;
   SECTION("its followers are apart") { site.cut(site.followers, site.followers); }
   SECTION("the new voters are apart") {
     newcomers = site.add_learners();
     site.cut(newcomers, newcomers);
   }
-  SECTION("the new voters reach no other old voter") {
-    newcomers = site.add_learners();
-    site.cut(newcomers, site.followers);
+  SECTION("its followers are cut apart before the first heartbeat of their connection") {
+    const replica::Host& host = site.world.node(site.followers[0]).process->host();
+    const auto is_connected = [&] { return host.connected().contains(site.followers[1]); };
+    site.world.run_for(1s);
+    site.world.network().cut(site.followers[0], site.followers[1]);
+    site.world.run_for(1s);
+    REQUIRE_FALSE(is_connected());
+    site.world.network().heal_all();
+    REQUIRE(site.world.run_until(is_connected, 10s));
+    site.cut(site.followers, site.followers);
   }
   site.world.run_for(2 * site.stage.timeout);
   const Stage::Outcome outcome = site.stage.await(site.begin_change(newcomers), 1min);
@@ -88,6 +94,47 @@ TEST_CASE("a leader keeps its vote until the network lets a successor win", "[si
   CHECK_FALSE(lacks_successor(site.world, site.first));
   REQUIRE(site.world.run_until([&] { return site.has_successor(); }, 20s));
   CHECK(site.stage.write(site.leader()).result);
+  CHECK(site.violation() == "");
+}
+
+// Would catch a joint membership in which no node but the present leader could ever lead.
+TEST_CASE("a change is refused if its new voters reach no majority of the old ones",
+          "[sim][members]") {
+  Site site(profile_of(3, GENERATE(range<std::uint64_t>(1, 5))));
+  const Ids newcomers = site.add_learners();
+  site.cut(newcomers, site.followers);
+  site.world.run_for(2 * site.stage.timeout);
+  const Stage::Pending change = site.begin_change(newcomers);
+  SECTION("the old voters survive the loss of their leader") {
+    const Result<Applied> result = site.stage.await(change, 1min).result;
+    REQUIRE(result.code() == Errc::conflict);
+    CHECK_THAT(result.error().detail, Catch::Contains("node 4 is stopping or reaches no majority"));
+    CHECK_FALSE(site.stage.members().is_joint());
+    site.world.crash(site.first);
+  }
+  SECTION("unless the links open before its deadline") {
+    site.world.run_for(500ms);
+    site.world.network().heal_all();
+    CHECK(site.stage.await(change, 1min).result);
+  }
+  REQUIRE(site.world.run_until([&] { return site.has_successor(); }, 20s));
+  CHECK(site.stage.write(site.leader()).result);
+  CHECK(site.violation() == "");
+}
+
+// Would catch a refusal for a report that is only a moment old.
+TEST_CASE("a leader gives up its vote while one follower restarts", "[sim][members]") {
+  const int layout = GENERATE(0, 1, 2);
+  const bool replaces_all = layout > 0;
+  Site site(profile_of(replaces_all ? 3 : 5, GENERATE(range<std::uint64_t>(1, 3))));
+  const Ids newcomers = replaces_all ? site.add_learners() : Ids{};
+  const NodeId restarted = layout == 2 ? newcomers[0] : site.followers[0];
+  site.world.crash(restarted);
+  if (const Duration since_start = GENERATE(-1ms, 0ms, 1ms, 30ms); since_start >= 0ms) {
+    site.stage.its_operator.start(restarted);
+    site.world.run_for(since_start);
+  }
+  CHECK(site.stage.await(site.begin_change(newcomers), 1min).result);
   CHECK(site.violation() == "");
 }
 

@@ -119,8 +119,6 @@ class MemberChanger {
   bool changes(Writes before) {
     bool is_excused = !faults_.are_noticeable();
     const std::string from = to_string(stage_.members());
-    const NodeId leader = stage_.leader();
-    const bool has_unnoticed_cut = faults_.has_unnoticed_cut();
     if (chance(random_, 25)) {
       lets_join(is_excused);
     } else {
@@ -134,13 +132,22 @@ class MemberChanger {
     const std::string what =
         " after a change of the members " + from + " to " + newest_members() + faults_.describe();
     stage_.require(is_excused || has_sound_member(), "V37", "no state is sound" + what);
-    // Only a leader that gives up its vote depends on what its followers have noticed.
-    const bool is_misled = has_unnoticed_cut && !stage_.members().is_voter(leader);
-    stage_.require(is_excused || is_misled || goes_on, "V37", "writes stop" + what);
+    stage_.require(is_excused || goes_on, "V37", "writes stop" + what);
     return goes_on && completes(is_excused);
   }
 
   bool may_wait() const { return stage_.leader() && lacks_successor(world_, stage_.leader()); }
+
+  /// Whether a valid change takes the leader's vote, while no healthy new voter reaches a majority
+  /// of the present voters.
+  bool has_no_successor(const MembershipChange& change) const {
+    const NodeId leader = stage_.leader();
+    const Membership& present = stage_.members();
+    return leader && std::ranges::none_of(core::enter(present, change)->voters(), [&](NodeId id) {
+             return id == leader ||
+                    (faults_.is_well(id) && reaches_majority(world_, id, leader, present));
+           });
+  }
 
   /// Checks that a joint membership ends (V38). If the network leaves its leader no successor, this
   /// mends the network first, and returns false because the recorded faults no longer apply.
@@ -265,7 +272,7 @@ class MemberChanger {
                   : std::string("a change ends with ") + to_string(result.code()));
       if (result || !must_succeed || world_.checkers().membership().index != change.expected_index)
         return;
-      if (may_wait()) return;
+      if (may_wait() || has_no_successor(change)) return;
       stage_.require(world_.now() < end, "V38",
                      "a harmless change of the members " + to_string(stage_.members()) +
                          " is refused: " + result.error().detail + faults_.describe());

@@ -41,7 +41,7 @@ void LastingFaults::strike(NodeId id, Kind kind) {
       stage_.chance(50) ? world_.crash(id) : world_.stop(id);
       break;
     case Kind::cut_off:
-      cut_off(id);
+      world_.cut_off(id);
       break;
     case Kind::stalled:
       node.disk_weather->stalled_until = world_.now() + std::chrono::hours(1);
@@ -71,18 +71,6 @@ void LastingFaults::strike(NodeId id, Kind kind) {
   }
   struck_.emplace(id, Struck{kind});
   note(world_, id, row.name);
-}
-
-void LastingFaults::cut_off(NodeId id) {
-  world_.cut_off(id);
-  for (const NodeId node : world_.up()) {
-    replica::Host& host = world_.node(node).process->host();
-    for (const auto& [peer, hello] : host.connected()) {
-      if ((node == id || peer == id) && !host.last_heartbeat(peer)) {
-        cut_unheard_.emplace_back(node, peer);
-      }
-    }
-  }
 }
 
 void LastingFaults::leave_behind(NodeId id) {
@@ -197,13 +185,6 @@ bool LastingFaults::are_noticeable() const {
     const Damage damage = world_.node(id).damage_of({});
     if (damage.is_unreadable && !damage.is_healing) return false;
     return world_.now() >= struck.noticeable_at.value_or(Duration::max());
-  });
-}
-
-bool LastingFaults::has_unnoticed_cut() const {
-  return std::ranges::any_of(cut_unheard_, [&](const auto& link) {
-    const auto& [node, peer] = link;
-    return world_.is_up(node) && world_.node(node).process->host().connected().contains(peer);
   });
 }
 

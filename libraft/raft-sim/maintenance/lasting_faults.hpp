@@ -6,8 +6,6 @@
 #include <map>
 #include <optional>
 #include <string>
-#include <utility>
-#include <vector>
 
 #include "scenarios/stage.hpp"
 
@@ -66,9 +64,6 @@ class LastingFaults {
   bool needs_snapshot(NodeId id) const;
   /// Whether the leader has had the time and the evidence to notice every fault.
   bool are_noticeable() const;
-  /// Whether a connection is still open that was cut before its first heartbeat had arrived. Its
-  /// node counts that peer as reachable until the connection times out.
-  bool has_unnoticed_cut() const;
 
  private:
   struct Struck {
@@ -78,7 +73,6 @@ class LastingFaults {
     std::optional<Duration> noticeable_at{};
   };
 
-  void cut_off(NodeId id);
   bool damage(NodeId id);
   /// False if the node is down or cut off, or if its disk is stalled or full.
   bool can_vote(NodeId id) const;
@@ -89,8 +83,6 @@ class LastingFaults {
   Stage& stage_;
   World& world_;
   std::map<NodeId, Struck> struck_;
-  /// Nodes, each with a peer whose connection was cut before its first heartbeat.
-  std::vector<std::pair<NodeId, NodeId>> cut_unheard_;
   Duration shortage_noticeable_at_{0};
 };
 

@@ -50,6 +50,28 @@ Error not_heard_from(NodeId id) {
   return {Errc::busy, "the new leader has not heard from node " + to_string(id) + " yet"};
 }
 
+/// Refuses a change that takes the leader's vote while no new voter reaches a majority of the
+/// present voters. The group would stay in the joint membership, and could elect no other leader.
+/// Links among the new voters are reported only later: see Core::waits_for_successor().
+template <class WhyAbsent>
+std::optional<Error> why_no_successor(const Core& core, const Membership& next,
+                                      WhyAbsent why_absent) {
+  const auto trouble_of = [&](NodeId id) -> const char* {
+    if (id == core.id()) return nullptr;
+    if (const char* const absence = why_absent(id)) return absence;
+    const Progress& peer = core.leader_state()->peers.at(id);
+    if (peer.has_declined) return "is stopping or reaches no majority of the present voters";
+    // A learner may have caught up before its first report.
+    const bool is_unknown =
+        !core.membership().membership->is_voter(id) && hides_decline(peer.health);
+    return is_unknown ? "has not reported its links yet" : nullptr;
+  };
+  const std::vector<NodeId> voters = next.voters();
+  if (!std::ranges::all_of(voters, trouble_of)) return std::nullopt;
+  return Error{Errc::conflict,
+               detail::phrase::no_successor + (": " + list_troubles(voters, trouble_of))};
+}
+
 }  // namespace
 
 std::optional<Error> Core::objection_to_change(const Membership& next) const {
@@ -60,7 +82,9 @@ std::optional<Error> Core::objection_to_change(const Membership& next) const {
   if (!objection) objection = why_writes_would_stop(next, Space::not_needed);
   if (!objection) objection = why_space_would_end(next);
   if (!objection) objection = why_no_sound_state(next);
-  return objection ? objection : why_too_early(next);
+  if (!objection) objection = why_too_early(next);
+  if (objection) return objection;
+  return why_no_successor(*this, next, [this](NodeId id) { return why_absent(id); });
 }
 
 /// Returns why the node is unavailable to the leader, or null if it is available.

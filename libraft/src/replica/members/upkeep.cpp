@@ -62,10 +62,13 @@ void Upkeep::maintain_version() {
 bool Upkeep::may_lead() const {
   if (context_.is_stopping()) return false;
   if (core_.is_leader() || !core_.leader()) return true;
-  return core::has_quorum(*core_.membership().membership, [&](NodeId voter) {
+  const Membership& members = *core_.membership().membership;
+  return core::has_quorum(members, [&](NodeId voter) {
     if (voter == core_.id() || voter == core_.leader()) return true;
-    const std::optional<LastHeartbeat> heard = context_.last_heartbeat(voter);
-    return heard ? !heard->is_silent : context_.reaches(voter);
+    if (const auto heard = context_.last_heartbeat(voter)) return !heard->is_silent;
+    // A connection without a heartbeat is new or dead. That is enough for a transfer, which may
+    // fail without harm, but not for the report on which a leader gives up its vote.
+    return !members.is_joint() && context_.reaches(voter);
   });
 }
 

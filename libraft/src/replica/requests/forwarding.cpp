@@ -26,6 +26,13 @@ bool says_ask_again(Errc code) {
   return code == Errc::not_leader || code == Errc::transferring || code == Errc::dropped;
 }
 
+/// Whether the leader refuses a change for a member that may only be restoring or connecting.
+bool is_passing_objection(const Error& error) {
+  return error.code == Errc::conflict &&
+         (error.detail.find(detail::phrase::is_restoring) != std::string::npos ||
+          error.detail.starts_with(detail::phrase::no_successor));
+}
+
 bool is_heard(const std::optional<LastHeartbeat>& heartbeat) {
   return heartbeat && !heartbeat->is_silent;
 }
@@ -202,11 +209,10 @@ void Requests::received(NodeId from, ServiceReply reply) {
 void Requests::refused(Ticket ticket, Error error) {
   Caller& caller = callers_.at(ticket);
   auto* const change = std::get_if<Change>(&caller.request);
-  const bool awaits_restore = change != nullptr && error.code == Errc::conflict &&
-                              error.detail.find(detail::phrase::is_restoring) != std::string::npos;
-  const bool may_pass = awaits_restore || says_ask_again(error.code);
+  const bool awaits_member = change != nullptr && is_passing_objection(error);
+  const bool may_pass = awaits_member || says_ask_again(error.code);
   if (caller.from || !may_pass) return answer(ticket, std::move(error));
-  if (awaits_restore) change->objection = std::move(error);
+  if (awaits_member) change->objection = std::move(error);
   if (change != nullptr && change->objection &&
       (context_.is_stopping() || sleep_.now() + last_answer_wait >= caller.deadline)) {
     return answer(ticket, *change->objection);

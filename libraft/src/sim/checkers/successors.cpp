@@ -7,14 +7,8 @@
 
 namespace raft::sim {
 
-bool lacks_successor(const World& world, NodeId leader, GroupId group) {
-  const core::Core& leading = world.replica(leader, group)->core();
-  const LoggedMembership& joint = leading.membership();
-  const Membership& members = *joint.membership;
-  const std::vector<NodeId> voters = members.voters();
-  if (!members.is_joint() || joint.index > leading.commit()) return false;
-  if (std::ranges::count(voters, leader) > 0) return false;
-
+bool reaches_majority(const World& world, NodeId member, NodeId leader, const Membership& members,
+                      GroupId group) {
   const auto runs = [&](NodeId id) {
     return world.has(id) && world.works(id, group) && !world.is_paused(id) &&
            members.names(id, world.node(id).instance);
@@ -28,14 +22,23 @@ bool lacks_successor(const World& world, NodeId leader, GroupId group) {
     if (!runs(a) || !runs(b)) return false;
     return a == b || (world.network().is_clear(a, b) && (connects(a, b) || connects(b, a)));
   };
+  return are_linked(member, leader) &&
+         core::has_quorum(members, [&](NodeId other) { return are_linked(member, other); });
+}
+
+bool lacks_successor(const World& world, NodeId leader, GroupId group) {
+  const core::Core& leading = world.replica(leader, group)->core();
+  const LoggedMembership& joint = leading.membership();
+  const Membership& members = *joint.membership;
+  const std::vector<NodeId> voters = members.voters();
+  if (!members.is_joint() || joint.index > leading.commit()) return false;
+  if (std::ranges::count(voters, leader) > 0) return false;
+
   return std::ranges::none_of(voters, [&](NodeId id) {
-    if (!are_linked(id, leader)) return false;
+    if (!reaches_majority(world, id, leader, members, group)) return false;
     const core::Core& voter = world.replica(id, group)->core();
-    const bool has_entry = voter.membership().index == joint.index &&
-                           voter.log().stable() >= joint.index &&
-                           voter.durable_hard_state().term == leading.term();
-    return has_entry &&
-           core::has_quorum(members, [&](NodeId other) { return are_linked(id, other); });
+    return voter.membership().index == joint.index && voter.log().stable() >= joint.index &&
+           voter.durable_hard_state().term == leading.term();
   });
 }
 

@@ -4,12 +4,18 @@
 
 #include <chrono>
 
+#include <libraft/membership.hpp>
 #include <libraft/options.hpp>
 #include <libraft/types.hpp>
 
 namespace raft::sim {
 
 class World;
+
+/// Whether `member` reaches `leader`, and a majority of the voters in each half of
+/// `members`.
+bool reaches_majority(const World& world, NodeId member, NodeId leader, const Membership& members,
+                      GroupId group = {});
 
 /// Whether `leader` is in a committed joint membership that takes its vote away, while no new voter
 /// that has the entry reaches the leader and a majority of both the old and the new voters.
