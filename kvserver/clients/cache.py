@@ -145,14 +145,6 @@ class _Caller:
         finally:
             _terms.reset(outer)
 
-    async def result_of(self, future: concurrent.futures.Future[T]) -> T:
-        """Leaves if the task is cancelled."""
-        try:
-            return await _result_of(future)
-        except BaseException:
-            self.leave()
-            raise
-
 
 class _Terms(NamedTuple):
     """Applies to all requests of a call. `send` and its overrides have no parameters for it."""
@@ -533,13 +525,11 @@ class _Limits(NamedTuple):
             connection.timeout = self._bounded(self.connecting)
             connection.response_class = _CheckedResponse
             connection.connect()
-        seconds = self._bounded(self.answering)
+        seconds = self.answering if self.deadline == math.inf else self._bounded(self.answering)
         if connection.sock and connection.sock.gettimeout() != seconds:
             connection.sock.settimeout(seconds)
 
     def _bounded(self, seconds: float) -> float:
-        if self.deadline == math.inf:
-            return seconds
         if (left := self.deadline - time.monotonic()) <= 0:
             raise TimeoutError("the call's deadline has passed")
         return min(seconds, left)
@@ -548,25 +538,25 @@ class _Limits(NamedTuple):
 _USUAL_LIMITS = _Limits(2, 3, 3)
 
 
-@dataclass
 class _Call:
     """What the retry rules need to know of a request, and what its attempts have shown so far."""
-    timeout: float
-    patience: float
-    is_write: bool = False
-    may_repeat: bool = True
-    may_shorten: bool = True
-    fails_fast: bool = False  # The circuit breaker may end the call, or make it the probe.
-    skips_pause: bool = False  # The call probes even if no probe is due.
+    may_repeat = True
+    may_shorten = True
+    fails_fast = False  # The circuit breaker may end the call, or make it the probe.
+    skips_pause = False  # The call probes even if no probe is due.
     wait: float | None = None  # Of a long poll.
-    terms: _Terms = _USUAL_TERMS
-    has_name: bool = False  # All later attempts keep its Idempotency-Key.
-    is_renamed: bool = False  # The cluster had forgotten the name of an earlier attempt.
-    applied: str = "no"
+    terms = _USUAL_TERMS
+    has_name = False  # All later attempts keep its Idempotency-Key.
+    is_renamed = False  # The cluster had forgotten the name of an earlier attempt.
+    applied = "no"
     reported: tuple[str, Response | Exception] | None = None
 
+    def __init__(self, timeout: float, patience: float, is_write: bool = False) -> None:
+        self.timeout, self.patience, self.is_write = timeout, patience, is_write
+
     def limits(self, patience_left: float, short: float | None) -> _Limits:
-        silence = self.timeout + min(1, max(self.timeout / 2, patience_left))
+        margin = 1 if patience_left >= 1 else min(1, max(self.timeout / 2, patience_left))
+        silence = self.timeout + margin
         if short and self.may_shorten:
             limits = _Limits(min(0.8, self.timeout), short / 2, short)
         else:
@@ -636,6 +626,7 @@ class _Session:
     def __init__(self, pool: _Pool) -> None:
         self.pool = pool
         self.connection: http.client.HTTPConnection | None = None
+        self.url: SplitResult  # Of the connection.
         self.node = ""  # Where the last attempt went.
         self.limits = _USUAL_LIMITS  # Of the present attempt.
         self.is_connecting = False  # While true, the present attempt has sent nothing.
@@ -984,9 +975,11 @@ class Cache:
                     return attempt()
             return response
 
-        with _Turn(self._pool(), call, is_bounded=call.wait is None) as (session, waited):
-            own_patience = call.terms.patience
-            call.patience = self._patience_after(waited) if own_patience is None else own_patience
+        with _Turn(self._pool(), call, call.wait is None) as (session, waited):
+            if call.terms.patience is not None:
+                call.patience = call.terms.patience
+            elif waited:
+                call.patience = self._patience_after(waited)
             response = self._retry(session, call, attempt)
             if response.status == 404 and is_data and b"no such route" in response.value:
                 raise _failure(session.node, response)  # The node's URL has a wrong path.
@@ -997,13 +990,15 @@ class Cache:
         node = session.node = session.node or self.nodes[0]
         session.is_connecting = True
         session.disconnect_if_closed()
-        connection = session.connection = session.connection or self.connect(node)
+        if not session.connection:
+            session.url, session.connection = self._url(node), self.connect(node)
+        connection, url = session.connection, session.url
         session.may_be_stale = connection.sock is not None
-        url = self._url(node)
         head = _usual_head(method, url, target, len(body), headers)
         try:
             session.limits.open(connection)
-            session.end_if_abandoned()
+            if session.caller:
+                session.end_if_abandoned()
             session.is_connecting = False
             if head:
                 connection.sock.sendall(head + body)
@@ -1110,7 +1105,7 @@ class Cache:
 
     def _plan(self, method: str, path: str, query: Mapping[str, object],
               headers: Mapping[str, str], size: int) -> _Call:
-        call = _Call(self._attempt_timeout, self.patience, is_write=method not in ("GET", "HEAD"))
+        call = _Call(self._attempt_timeout, self.patience, method not in ("GET", "HEAD"))
         if call.is_write:
             call.may_repeat = _may_repeat(method, path, headers, size)
             is_data = path.startswith("kv/") or path == "batch"
@@ -1126,7 +1121,7 @@ class Cache:
 
     def _patience_after(self, waited: float) -> float:
         """Waiting for other calls uses up a call's patience only during an outage."""
-        outage = waited and self._pool().breaker.outage_at(time.monotonic() - waited, self.patience)
+        outage = self._pool().breaker.outage_at(time.monotonic() - waited, self.patience)
         if outage and waited >= self.patience:
             raise self._unsent(outage)
         return self.patience - waited if outage else self.patience
@@ -1149,7 +1144,8 @@ class Cache:
         fails_fast = call.fails_fast and has_breaker
         try:
             while True:
-                session.end_if_abandoned()
+                if session.caller:
+                    session.end_if_abandoned()
                 outage = fails_fast and not probe and breaker.outage_at(begun, self.patience)
                 if outage:
                     if begun < outage.probe_at and not call.skips_pause:
@@ -1433,15 +1429,21 @@ def _in_own_thread(work: Callable[[], T]) -> concurrent.futures.Future[T]:
     return future
 
 
-async def _result_of(future: concurrent.futures.Future[T]) -> T:
+async def _result_of(future: concurrent.futures.Future[T], caller: _Caller | None = None) -> T:
+    """The caller leaves if the task is cancelled."""
     import asyncio  # Only programs that use it pay for its import.
-    return await asyncio.wrap_future(future)
+    try:
+        return await asyncio.wrap_future(future)
+    except BaseException:
+        if caller:
+            caller.leave()
+        raise
 
 
 async def _run_apart(work: Callable[[], T], caller: _Caller | None = None, waited: float = 0) -> T:
     """Runs a call on a thread of its own, which ends the call if the task is cancelled."""
     task = caller or _Caller()
-    return await task.result_of(_in_own_thread(lambda: task.run(work, waited)))
+    return await _result_of(_in_own_thread(lambda: task.run(work, waited)), task)
 
 
 @dataclass
@@ -1646,14 +1648,14 @@ class AsyncCache:
 
     async def _run(self, call: Callable[[], T]) -> T:
         caller = _Caller()
-        return await caller.result_of(self._submit(call, caller))
+        return await _result_of(self._submit(call, caller), caller)
 
     def _submit(self, call: Callable[[], T], caller: _Caller) -> concurrent.futures.Future[T]:
-        workers, made = self._workers(), time.monotonic()
-        must_wait = len(workers.calls) >= _CALLS_MAX
+        workers = self._workers()
+        queued = time.monotonic() if len(workers.calls) >= _CALLS_MAX else 0
 
         def run() -> T:
-            return caller.run(call, time.monotonic() - made if must_wait else 0)
+            return caller.run(call, queued and time.monotonic() - queued)
 
         future = workers.threads.submit(run)
         workers.calls.add(future)

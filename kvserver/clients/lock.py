@@ -445,7 +445,7 @@ class AsyncLock(_BaseLock):
         caller = _Caller()
         taking = _in_own_thread(lambda: caller.run(lambda: self._take(timeout)))
         try:
-            return self._claim(await caller.result_of(taking))
+            return self._claim(await _result_of(taking, caller))
         except BaseException:
             taking.add_done_callback(_free_unwanted)
             raise
