@@ -839,8 +839,9 @@ class Cache {
       } catch (const Error& error) {
         if (watcher.is_handling) throw;
         if (what.stop && what.stop()) return;
-        if (error.status != 200 && error.status != 410) throw;
-        if (error.status == 410) watcher.restart_at_present();
+        const bool has_gap = error.status == 410 && watcher.next;
+        if (error.status != 200 && !has_gap) throw;
+        if (has_gap) watcher.restart_at_present();
       }
       if (watcher.is_done) return;
       watcher.drop_incomplete();
@@ -1044,10 +1045,12 @@ class Cache {
 
   // Waits with a long poll. If the node refuses that, as when its watches are used up, polls.
   void await_release(const std::string& lock, const std::string& index) {
+    const Duration wait(2000);
     try {
-      exchange(on_key(Verb::get, lock, "wait=2s&index=" + index), Duration(0));
+      // A long poll adds its wait to the patience, so this makes one attempt.
+      exchange(on_key(Verb::get, lock, "wait=" + text_of(wait) + "&index=" + index), -wait);
     } catch (const Error&) {
-      for (int polls = 0; polls < 10; ++polls) {
+      for (const auto begun = Clock::now(); since(begun) < wait;) {
         std::this_thread::sleep_for(Duration(200));
         if (!get(lock)) return;
       }
