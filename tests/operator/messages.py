@@ -255,6 +255,7 @@ def test_the_fixed_texts_are_said_and_listed(one: Node) -> None:
     pinned_here = {"no such key", "no such route", "kvserver", "already belongs to cluster",
                    "last entry"}
     pinned_elsewhere = {"is restoring its state": "replica/restoring_voter_test.cpp",
+                        "no new voter could succeed the leader": "core/scenarios_links.cpp",
                         "this node's certificate": "http/https_test.cpp",
                         "in doubt": "node/offline_test.cpp",
                         "ignoring the connected node": "node/group_life_test.cpp",
