@@ -134,12 +134,9 @@ void Nemesis::perform(const Action& action, GroupId group) {
       world_.node(node).disk_weather->stalled_until = world_.now() + millis;
       return;
     case ActionKind::jump_clock:
-      return world_.jump_clock(node, millis);
     case ActionKind::step_date:
-      return world_.step_date(node, action.other.value % 2 == 1 ? -millis : millis);
     case ActionKind::unset_date:
-      world_.node(node).wall.unset_until = world_.now() + millis;
-      return world_.effects().hit(Fault::dates);
+      return strike_clock(action, node);
     case ActionKind::fill_machine:
     case ActionKind::fail_machine:
     case ActionKind::hang_machine:
@@ -216,6 +213,16 @@ void Nemesis::strike_process(const Action& action, NodeId node, GroupId group) {
     default:
       return;
   }
+}
+
+void Nemesis::strike_clock(const Action& action, NodeId id) {
+  const auto millis = milliseconds(action.amount);
+  if (action.kind == ActionKind::jump_clock) return world_.jump_clock(id, millis);
+  if (action.kind == ActionKind::step_date) {
+    return world_.step_date(id, action.other.value % 2 == 1 ? -millis : millis);
+  }
+  world_.node(id).wall.unset_until = world_.now() + millis;
+  world_.effects().hit(Fault::dates);
 }
 
 void Nemesis::strike_machine(const Action& action, NodeId id) {

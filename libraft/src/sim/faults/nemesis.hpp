@@ -28,6 +28,7 @@ class Nemesis {
   void entered(NodeId node, GroupId group, Phase phase);
   void perform(const Action& action, GroupId group);
   void strike_process(const Action& action, NodeId node, GroupId group);
+  void strike_clock(const Action& action, NodeId id);
   void strike_machine(const Action& action, NodeId id);
   void slow_down(const Action& action, NodeId id);
   void damage(NodeId id, GroupId group, bool is_unreadable);
