@@ -91,7 +91,7 @@ class App {
   App(const Configuration& configuration, const Launch& launch)
       : options_(configuration.options),
         launch_(launch),
-        log_(options_.log_format, options_.log_levels),
+        log_(options_.log.format, options_.log.levels),
         shutdown_(context_, log_),
         hangups_(context_, SIGHUP) {
     if (!configuration.only_checks)
@@ -272,7 +272,7 @@ class App {
     options.listen = to_string(options_.raft);
     options.advertise = options_.advertise_raft;
     if (options_.tls && !options_.tls->authority.empty()) options.tls = options_.tls;
-    options.log_level = options_.log_levels.lowest();
+    options.log_level = options_.log.levels.lowest();
     options.log = log_.sink();
     options.on_failure = [this](raft::GroupId, const raft::Error& error) { fail(error); };
     return options;
@@ -514,7 +514,7 @@ class App {
   const std::size_t descriptors_max_ = raise_descriptor_limit();  // Before anything is opened.
   const std::size_t io_threads_ = options_.io_threads.value_or(default_io_threads(usable_cores()));
   const raft::LogWriter log_;
-  RequestLog requests_{log_, options_.log_levels.of("http") == raft::LogLevel::debug};
+  RequestLog requests_{log_, options_.log.levels.of("http") == raft::LogLevel::debug};
   // Connections count here until the context has dropped the last of them.
   HttpCounters counters_;
   asio::io_context context_{1};

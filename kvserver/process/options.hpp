@@ -33,8 +33,10 @@ struct Options {
   std::string restore;              ///< A backup to found the cluster on; empty: none.
   bool keep_ttls = false;           ///< The age of that backup does not count against its keys.
   std::vector<raft::Address> join;  ///< HTTP addresses.
-  bool join_names_https = false;    ///< One of them has https://, or implies it.
-  bool join_is_remote = false;      ///< One of them has no scheme, and is not loopback.
+  struct {
+    bool https = false;   ///< One of them has https://, or implies it.
+    bool remote = false;  ///< One of them has no scheme, and is not loopback.
+  } join_names;
   bool join_wait = false;
   bool joins_as_learner = false;  ///< No flag: a replacement sets it.
   raft::Duration join_timeout{0};
@@ -51,8 +53,10 @@ struct Options {
   bool keep_slow_leader = false;
   raft::Duration election_timeout{0};
   raft::Duration heartbeat{0};
-  raft::LogLevels log_levels;
-  raft::LogFormat log_format = raft::LogFormat::text;
+  struct {
+    raft::LogLevels levels;
+    raft::LogFormat format = raft::LogFormat::text;
+  } log;
   raft::Duration default_ttl{0};
   std::optional<std::uint32_t> hold_version;  ///< The cluster is not raised above it.
   raft::Duration compare_every{0};            ///< 0: only on request.
@@ -60,7 +64,7 @@ struct Options {
   std::optional<std::size_t> io_threads;  ///< Absent: as the usable cores suggest.
 
   /// Whether --join asks for HTTPS, although this node would connect without TLS.
-  bool join_lacks_tls() const { return join_names_https && !tls; }
+  bool join_lacks_tls() const { return join_names.https && !tls; }
   /// This node's entry in `members`; null if it has none.
   const raft::InitialMember* listed() const;
   /// Whether this is the node that writes the first entry of a new cluster, and so reads `restore`.

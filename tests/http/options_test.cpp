@@ -253,7 +253,7 @@ TEST_CASE("settings are read as people write and save them", "[http][options]") 
   CHECK(options.data_bytes_max == 1'000'000'000U);
   CHECK(options.join == std::vector<raft::Address>{{"a", 1}, {"b", 2}});
   CHECK(options.host_names.at(1) == "b.example");
-  CHECK(options.log_levels.lowest() == raft::LogLevel::warning);
+  CHECK(options.log.levels.lowest() == raft::LogLevel::warning);
   CHECK(options.idle_timeout == std::chrono::seconds(75));
   CHECK(options.default_ttl == std::chrono::hours(24));
   CHECK((options.send_to_all && options.keep_slow_leader));
