@@ -14,9 +14,11 @@ namespace kv::simulated {
 template <class Interface>
 class Forwarding : public Interface {
  public:
-  Forwarding(std::unique_ptr<Store> store, Tamper tamper)
+  /// `version` is the newest of the release that the run plays.
+  Forwarding(std::unique_ptr<Store> store, Tamper tamper, std::uint32_t version = machine_version)
       : checked_(std::move(store), std::move(tamper)),
-        real_(dynamic_cast<Interface&>(checked_.store().machine())) {}
+        real_(dynamic_cast<Interface&>(checked_.store().machine())),
+        has_deadlines_(version >= pins_version) {}
 
   const CheckedStore& checked() const { return checked_; }
 
@@ -32,7 +34,9 @@ class Forwarding : public Interface {
   bool applies_again(const raft::AppliedEntry& entry, BytesView remembered) const override {
     return real_.applies_again(entry, remembered);
   }
-  std::optional<raft::Deadline> next_deadline() const override { return real_.next_deadline(); }
+  std::optional<raft::Deadline> next_deadline() const override {
+    return has_deadlines_ ? real_.next_deadline() : std::nullopt;
+  }
   void on_time(const raft::AppliedEntry& entry) override { checked_.on_time(entry); }
   void expect(std::span<const BytesView> commands) override { real_.expect(commands); }
   std::unique_ptr<raft::SnapshotReader> capture() override { return real_.capture(); }
@@ -47,6 +51,7 @@ class Forwarding : public Interface {
   Interface& real_;
 
  private:
+  const bool has_deadlines_;
   Bytes whole_reply_;  // To the last entry.
 };
 

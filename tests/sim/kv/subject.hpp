@@ -42,15 +42,16 @@ inline raft::sim::Subject subject(const Setup& setup = {}) {
   raft::sim::Subject subject;
   const auto tamper = [bug = setup.bug] { return bug ? bug() : Tamper(); };
   if (setup.store == StoreKind::memory) {
-    subject.machine = [tamper] {
-      return std::make_unique<InMemory>(Store::in_memory(CheckedStore::history_bytes), tamper());
+    subject.machine = [tamper, version = setup.version] {
+      return std::make_unique<InMemory>(Store::in_memory(CheckedStore::history_bytes), tamper(),
+                                        version);
     };
   } else {
-    subject.durable_machine = [tamper](const std::string& folder) {
+    subject.durable_machine = [tamper, version = setup.version](const std::string& folder) {
       auto store =
           Store::on_disk(folder + "/kv", Store::disk_options(), CheckedStore::history_bytes);
       if (!store) throw std::runtime_error(store.error().detail);
-      return std::make_unique<OnDisk>(*std::move(store), tamper());
+      return std::make_unique<OnDisk>(*std::move(store), tamper(), version);
     };
     subject.tears_appends = true;
     subject.fills_disk = true;
