@@ -17,7 +17,7 @@ namespace {
 using namespace std::chrono_literals;
 
 /// Writes a command, and then a backup to the file "backup" of the folder.
-storage::SnapshotHead back_up(test::Nodes& nodes, std::uint64_t id, const std::string& folder) {
+storage::SnapshotHead back_up(::test::Nodes& nodes, std::uint64_t id, const std::string& folder) {
   REQUIRE_FALSE(nodes.propose(id, "word").first);
   std::unique_ptr<SnapshotReader> backup;
   nodes[id].group->async_backup(
@@ -60,12 +60,12 @@ std::int64_t whole_hours(const storage::SnapshotHead& head) {
 }  // namespace
 
 TEST_CASE("a restore adds the age of the backup, unless it is told not to", "[node][clock]") {
-  test::Nodes nodes;
-  const test::TemporaryFolder folder;
-  nodes.start(1, test::bootstrap());
+  ::test::Nodes nodes;
+  const ::test::TemporaryFolder folder;
+  nodes.start(1, ::test::bootstrap());
   age_backup(back_up(nodes, 1, folder.path()), folder.path());
   nodes.stop(1);
-  Founding founding = test::bootstrap();
+  Founding founding = ::test::bootstrap();
   founding.backup = folder.path() + "/backup";
   founding.adds_backup_age = GENERATE(true, false);
   nodes.start(2, founding);
@@ -73,9 +73,9 @@ TEST_CASE("a restore adds the age of the backup, unless it is told not to", "[no
 }
 
 TEST_CASE("a restart or a recovery adds the time since the stop, once", "[node][clock]") {
-  test::Nodes nodes;
-  const test::TemporaryFolder folder;
-  nodes.start(1, test::bootstrap());
+  ::test::Nodes nodes;
+  const ::test::TemporaryFolder folder;
+  nodes.start(1, ::test::bootstrap());
   REQUIRE(whole_hours(back_up(nodes, 1, folder.path())) == 0);
   nodes.stop(1);
   age_log(nodes.directory(1));
