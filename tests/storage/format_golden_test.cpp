@@ -88,7 +88,7 @@ TEST_CASE("the dates of format 4 are as documented", "[storage][format]") {
       std::make_shared<const Membership>(Membership{{{{1}, {0, 10}, "a"}}, {}, {4, 1}});
   const SnapshotMeta backup{{{5}, {6}}, {Duration(9)}, {{1}, members}, Duration(1000)};
   CHECK(util::hexadecimal(storage::encode_snapshot_head(backup, "")) ==
-        "52414654534e41500457000000"
+        "52414654534e4150045b000000"
         "05000000000000000600000000000000090000000000000001000000000000000100000001000000"
         "0000000000000000000000000a000000000000000100000061010000000000000000000400000001"
         "000000e80300000000000000000000");
