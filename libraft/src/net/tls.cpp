@@ -1,6 +1,7 @@
 #include "net/tls.hpp"
 
 #include <openssl/err.h>
+#include <openssl/pem.h>
 #include <openssl/ssl.h>
 #include <openssl/x509v3.h>
 
@@ -240,5 +241,21 @@ void TlsSession::take_output(Bytes& out) {
 bool TlsSession::has_output() const { return BIO_ctrl_pending(SSL_get_wbio(session_.get())) > 0; }
 
 bool TlsSession::is_ready() const { return SSL_is_init_finished(session_.get()) == 1; }
+
+std::size_t pem_blocks_that_load(const std::string& file) {
+  const std::unique_ptr<BIO, decltype(&BIO_free)> input(BIO_new_file(file.c_str(), "r"), &BIO_free);
+  std::size_t count = 0;
+  char* name = nullptr;
+  char* header = nullptr;
+  unsigned char* data = nullptr;
+  for (long bytes = 0; input && PEM_read_bio(input.get(), &name, &header, &data, &bytes) == 1;) {
+    OPENSSL_free(name);
+    OPENSSL_free(header);
+    OPENSSL_clear_free(data, static_cast<std::size_t>(bytes));
+    ++count;
+  }
+  ERR_clear_error();
+  return count;
+}
 
 }  // namespace raft::net

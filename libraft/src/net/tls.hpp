@@ -75,4 +75,7 @@ class TlsCredentials {
   TransportStatus::Certificate first_to_expire_;
 };
 
+/// Returns how many blocks OpenSSL reads from a PEM file.
+std::size_t pem_blocks_that_load(const std::string& file);
+
 }  // namespace raft::net
