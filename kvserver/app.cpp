@@ -152,10 +152,10 @@ class App {
       if (Failure failure = refuse_token_without_tls(options_)) return failure;
       if (Failure failure = prepare_replacement(options_, contacts_, log_)) return failure;
     }
-    const bool has_data = content_of(data_) == FolderContent::data;
+    const bool is_new = content_of(data_) != FolderContent::data;
     if (Failure failure = open_node()) return failure;
-    if (Failure failure = has_data ? secure_node_files(data_) : Failure{}) return failure;
-    return open_store();
+    if (Failure failure = open_store()) return failure;
+    return secure_node_files(data_, is_new);
   }
 
   Failure open_node() {

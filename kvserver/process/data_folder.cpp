@@ -12,6 +12,7 @@
 #include <cstdio>
 #include <cstdlib>
 #include <filesystem>
+#include <fstream>
 #include <initializer_list>
 #include <system_error>
 #include <utility>
@@ -153,6 +154,30 @@ Failure sync_tree(const fs::path& path) {
   return sync_file(path);
 }
 
+// Returns a text that no copy of a node's folders shares with them. RocksDB writes IDENTITY once.
+std::string stamp_of(const std::string& path) {
+  std::string stamp;
+  for (const char* name : {"/log", "/log/IDENTITY", "/snapshots", "/kv", "/kv/IDENTITY"}) {
+    struct stat facts {};
+    if (::stat((path + name).c_str(), &facts) != 0) continue;
+    stamp += std::to_string(facts.st_dev) + ":" + std::to_string(facts.st_ino) + ":";
+    if (S_ISREG(facts.st_mode)) {
+      stamp += std::to_string(facts.st_ctim.tv_sec) + ":" + std::to_string(facts.st_ctim.tv_nsec);
+    }
+    stamp += ";";
+  }
+  return stamp;
+}
+
+Failure sync_node_files(const std::string& path) {
+  for (const char* name : our_names) {
+    if (Failure failure = sync_tree(path + "/" + name)) return failure;
+  }
+  // The names of those files, and the name of the directory itself.
+  if (Failure failure = sync_file(path)) return failure;
+  return sync_file(path + "/..");
+}
+
 Failure check_can_create_folder(const fs::path& parent) {
   std::string probe = parent / ".move-XXXXXX";
   if (::mkdtemp(probe.data()) == nullptr) return cannot("create a folder in", parent, errno);
@@ -252,18 +277,21 @@ Failure refuse_misplaced_data(const std::string& path) {
               ", or move those files here; for a new node, choose a directory elsewhere"};
 }
 
-Failure secure_node_files(const std::string& path) {
+Failure secure_node_files(const std::string& path, bool is_new) {
+  std::error_code ignored;  // Some file systems have no modes.
   for (const char* name : our_names) {
-    const std::string file = path + "/" + name;
-    std::error_code ignored;  // Some file systems have no modes.
-    fs::permissions(file, fs::perms::group_all | fs::perms::others_all, fs::perm_options::remove,
-                    ignored);
-    if (Failure failure = sync_tree(file)) return failure;
+    fs::permissions(path + "/" + name, fs::perms::group_all | fs::perms::others_all,
+                    fs::perm_options::remove, ignored);
   }
-  // The names of those files, and the name of the directory itself.
-  for (const std::string& folder : {path, path + "/.."}) {
-    if (Failure failure = sync_file(folder)) return failure;
-  }
+  const std::string file = path + "/.inodes";
+  const std::string stamp = stamp_of(path);
+  std::string known;
+  std::ifstream(file) >> known;
+  if (known == stamp) return {};
+  if (Failure failure = is_new ? Failure{} : sync_node_files(path)) return failure;
+  // If the stamp gets lost, the next start merely syncs again.
+  fs::remove(file, ignored);
+  std::ofstream(file) << stamp;
   return {};
 }
 

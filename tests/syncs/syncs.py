@@ -39,6 +39,7 @@ EXCUSED = {
     "* */LOCK": "a lock ends with its process",
     "removal */control": "it is a socket, which each start makes anew",
     "* */reserve": "it holds no data, and each start makes it anew",
+    "* */.inodes": "without it, a start merely syncs all files again",
     "* */kv.required": "each start makes it anew",
     "removal *.part": "it holds what was replaced, and the next restore removes it",
 }
