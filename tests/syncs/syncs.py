@@ -176,7 +176,8 @@ def server_rows() -> Iterator[Row]:
     bootstrap = start_and_stop("--bootstrap", "--store=rocksdb")
     yield Row("kvserver.bootstrap", bootstrap)
     yield Row("kvserver.start-on-copy", start_and_stop(), [bootstrap],
-              ["name node-1", "name node-1/*", "name node-1/kv/*", "content node-1/kv/*"])
+              ["name node-1", "name node-1/*", "name node-1/kv/*", "content node-1/kv/*.sst",
+               "content node-1/*/IDENTITY"])
     yield Row("kvserver.recover",
               command(KVSERVER, "recover", "--data=node-1", "--keep=1", "--yes"), [bootstrap])
     yield Row("kvserver.replace", steps("move-node-files"), [files],
