@@ -114,7 +114,7 @@ def a_backup_is_restored_and_a_lost_majority_recovered(folder):
         node.lose_disk()
         for name in (".snapshot/daily", "log/lost+found", "store"):
             (node.directory / name).mkdir(parents=True)
-        exits(0, "libraft 0.10.0 or later", "restore", node.directory, backup)
+        exits(0, "must have this backup", "restore", node.directory, backup)
         exits(0, "prepared for a restore", "inspect", node.directory)
     for node in nodes:
         node.run()
