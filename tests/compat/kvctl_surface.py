@@ -216,7 +216,7 @@ def warnings(kvctl, node):
     expect(b"\nwarning: node 1" in kvctl.run(HEALTHY), "the status has no warning")
     tokens = kvctl.folder / "tokens"
     usable = tokens.read_text()
-    for text, is_unusable in (("nonsense\n", True), (usable, False)):
+    for text, is_unusable in ((usable + "nonsense\n", True), (usable, False)):
         tokens.write_text(text)
         expect_warning(is_unusable)
     moved = (node.data / "identity").rename(kvctl.folder / "identity")
