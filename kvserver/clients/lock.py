@@ -24,6 +24,7 @@ else:
 
 _VALID_SHARE = 0.9  # Of the ttl. The rest allows for drift between the clocks.
 _RENEWAL_SHARE = 1 / 3
+_FAILOVER_SECONDS = 4  # Even with a shorter timeout, `acquire` must get past a node that hangs.
 
 
 class LockLost(RuntimeError):
@@ -264,9 +265,9 @@ class _BaseLock:
         seconds = math.inf if timeout is None else _seconds(timeout)
         cache, ends, was_taken = self._cache, _now() + seconds, False
         while True:
-            begun = _now()
+            begun, least = _now(), 0 if was_taken else min(cache.patience, _FAILOVER_SECONDS)
             try:
-                with _under(patience=max(ends - begun, 0) if seconds > 0 else cache.patience):
+                with _under(patience=max(ends - begun, least) if seconds > 0 else cache.patience):
                     response = cache.send("PUT", "kv/" + self.key, self._value, cas=0,
                                           ttl=self.ttl, pin=True)
             except RequestFailed as error:

@@ -6,7 +6,7 @@ import { syncBuiltinESMExports } from "node:module";
 import os from "node:os";
 import { test } from "node:test";
 import { promisify } from "node:util";
-import { Lock, LockLost } from "../../kvserver/clients/cache.mjs";
+import { Cache, Lock, LockLost } from "../../kvserver/clients/cache.mjs";
 import { cache, node, proxy, times, until } from "./common.mjs";
 
 const ttl = 3000;
@@ -125,6 +125,12 @@ test("acquire waits through an outage until its own timeout", async (context) =>
   assert.ok(await lock.acquire() && await lock.release());
   failures = Infinity;
   await assert.rejects(lock.acquire({ timeout: 0.2 }), { status: 503 });
+});
+
+test("a short timeout gets past a hung node", async (context) => {
+  const hung = (await proxy(context, hang)).cache.nodes[0];
+  const client = new Cache(hung, node, { patience: 240, timeout: 20 });
+  assert.ok(await new Lock(client, "past", { ttl }).acquire({ timeout: 0.01 }));
 });
 
 test("a late answer gives no lock that has expired", async (context) => {

@@ -198,6 +198,12 @@ def acquire_waits_through_an_outage_until_its_timeout(node):
                 same([raised(RequestFailed, lock.acquire, t).status for t in (0, 0.3)], [502] * 2)
 
 
+def a_short_timeout_gets_past_a_hung_node(node):
+    with Front(node, hang) as hung:
+        lock = Lock(patient(hung.url, node.http), "past")
+        same(lock.acquire(0.01), True)
+
+
 def acquire_needs_no_long_poll(node):
     def refuse_long_polls(exchange):
         if "wait=" not in exchange.path:
@@ -336,6 +342,7 @@ CASES = [a_block_renews_its_lock_and_a_bare_acquire_does_not,
          a_block_reports_a_loss_unless_it_has_more_to_say,
          a_hung_block_loses_its_lock_after_the_longest_hold, a_block_outlasts_a_hung_node,
          acquire_waits_through_an_outage_until_its_timeout, acquire_needs_no_long_poll,
+         a_short_timeout_gets_past_a_hung_node,
          a_lock_waits_in_no_queue, a_holder_registers_its_address_and_writes_with_a_ttl,
          a_block_holds_up_no_exit_and_a_child_renews_nothing, tasks_share_a_lock_and_a_rate_limit,
          the_manual_elects_a_leader_and_registers_a_service, a_cancelled_task_leaves_no_lock_behind]
