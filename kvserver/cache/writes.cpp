@@ -141,7 +141,7 @@ Cache::Awaitable<Replies> Cache::propose(Access& access, Bytes command, Shape sh
                                          std::span<const Index> any_of) {
   if (!backend_.has_group()) co_await backend_.read(raft::ReadLevel::stale, access.time_left(), {});
   if (any_of.size() > 1) co_await choose_condition(access, command, shape, any_of);
-  if (store_.state().full != 0) co_await admit(access, command);
+  if (needs_admission(command, shape)) co_await admit(access, command);
   const auto applied = co_await submit(access, std::move(command), shape);
   count_answer(access);
   if (!applied) {

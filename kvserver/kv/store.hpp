@@ -95,6 +95,10 @@ class Store {
   /// and then returns `erased_at_once`. Errors as get().
   Result<std::size_t> keys_to_erase(BytesView prefix) const;
 
+  /// Whether eviction could free so many bytes, without the keys that `command` names. On a disk
+  /// this can pass over many tombstones. Errors as get().
+  Result<bool> can_evict(std::uint64_t bytes, const Command& command) const;
+
   /// A store on disk begins to free the space of the keys that are gone. Any thread.
   void request_compaction();
   /// Whether that work has yet to end. Any thread.

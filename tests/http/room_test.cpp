@@ -44,7 +44,7 @@ struct Limited : Fixture {
 // Catches a write that is acknowledged, and evicted by the next entry.
 TEST_CASE("an evictable key that cannot fit beside too few evictable keys is refused",
           "[http][cache][evict]") {
-  Limited f;
+  Limited f(GENERATE(4U, machine_version));
   f.store("pinned", 900'000, GENERATE(0s, 30s));
   for (const char* key : {"a", "b", "c"}) f.store(key, 20'000, 1h);
   CHECK_FALSE(f.shows_full());
@@ -63,6 +63,27 @@ TEST_CASE("an evictable key that cannot fit beside too few evictable keys is ref
     CHECK_FALSE(f.shows_full());
     CHECK(f.put(key, 110'000) / 100 == 2);
   }
+}
+
+TEST_CASE("a key that cannot fit is refused while the keys of version 4 are being counted",
+          "[http][cache][evict]") {
+  Limited f(4);
+  for (std::size_t key = 0; key < 2 * counted_at_once; ++key) f.store("a" + std::to_string(key), 0);
+  f.store("permanent", 600'000);
+  f.backend.state.version = FakeBackend::newest;
+  f.store("login", 100, 1h);
+  REQUIRE_FALSE(f.backend.store().state().unevictable_bytes());
+  CHECK(f.put("large", 200'000) == 507);
+  CHECK(f.put("fits", 100'000) == 201);
+}
+
+TEST_CASE("at version 4 an ordinary full cache admits a write without a search",
+          "[http][cache][evict]") {
+  Limited f(4);
+  for (int key = 0; key < 120; ++key) f.store(std::to_string(key), 10'000, 1h);
+  f.store("lock", 1, 50s);
+  CHECK(f.put("page", 20'000) == 201);
+  CHECK(f.backend.read_deadlines.empty());
 }
 
 TEST_CASE("a full node that lags does not refuse what a deletion has made room for",
@@ -100,7 +121,7 @@ TEST_CASE("a node reports as its limit the one that it would put in force", "[ht
 }
 
 TEST_CASE("the keys of a batch must fit together", "[http][cache][evict]") {
-  Limited f;
+  Limited f(GENERATE(4U, machine_version));
   f.store("pinned", 900'000);
   f.store("a", 1000, 1h);
   const std::string rest = R"(","ttl":3600,"value":")" + std::string(60'000, 'v') + R"("})";
@@ -109,7 +130,7 @@ TEST_CASE("the keys of a batch must fit together", "[http][cache][evict]") {
 }
 
 TEST_CASE("room is not counted on once permanent keys have taken it", "[http][cache][evict]") {
-  Limited f;
+  Limited f(GENERATE(4U, machine_version));
   for (int key = 0; key < 100; ++key) f.store(std::to_string(key), 10'000, 1h);
   CHECK(f.put("first", 20'000) == 201);
   CHECK(f.backend.barriers == 0);  // A cache at its limit asks the leader no more than before.
