@@ -84,6 +84,7 @@ class Machine {
   Replies execute(const Command& command);
   bool is_short_of_room() const;
   bool may_not_fit(const Command& command) const;
+  bool fits(std::uint64_t own_bytes, std::uint64_t growth);
   bool has_room(std::uint64_t bytes_before, std::int64_t growth, const Command& command);
   bool can_evict(std::uint64_t bytes, const Command& command);
   bool can_evict_after(BytesView after, std::uint64_t bytes, const Command& command);

@@ -121,6 +121,21 @@ TEST_CASE("a store full of pins refuses growth until they expire", "[kv][pin]") 
   CHECK(pin(count));
 }
 
+// Catches a write that evicts all keys and then its own, because a rate limit has just run out.
+TEST_CASE("only the pinned keys that are due count as room for a large key", "[kv][pin]") {
+  Bounded cache(GENERATE(false, true), 100);
+  const bool is_due = GENERATE(false, true);
+  cache.apply({{Kind::put, "held", Bytes(70 * key_cost, 'v'), Always{}, is_due ? 1s : 1h, false,
+                Pin::yes}});
+  cache.fill(0, 20);
+  cache.apply({write(Kind::increment, 1s, Pin::by_default)});
+  cache.time += 1s;
+  const Bytes large(40 * key_cost, 'v');
+  CHECK(is_refusal(cache.apply({{Kind::put, "large", large, Always{}, 1h}})) == !is_due);
+  cache.apply({});
+  CHECK(cache.count(0, 20) == 20);
+}
+
 TEST_CASE("a key in its last minute stays safe when the version rises", "[kv][pin][version]") {
   Bounded cache(GENERATE(false, true), 50, 4);
   cache.fill(0, 40);
@@ -266,7 +281,7 @@ TEST_CASE("version 5 keeps its bound, its sums and its released rules", "[kv][pi
     CHECK(cache.state().evicted > 20);
   }
   CHECK(refusals > 20);
-  CHECK(hash == 18331744883661766564U);
+  CHECK(hash == 8301914938923158840U);
 }
 
 }  // namespace

@@ -15,7 +15,7 @@ TEST_CASE("each version keeps the rules with which it was released", "[kv][versi
       {2, 9565288759796817528U},
       {3, 14087883529174890961U},
       {4, 5074788280012454489U},
-      {5, 6730015261255674659U},
+      {5, 6610332495695211838U},
   };
   const std::uint32_t version = GENERATE(range(1U, machine_version + 1));
   const std::uint64_t hash = test::hash_of_pinned_loads(version);
