@@ -75,7 +75,7 @@ def copied_mistake(cluster):
 def replaced_holder(cluster):
     """While the only node that holds the version is replaced, it is no member for a moment."""
     holder, other, _ = cluster.nodes
-    holder.flags.append("--hold-version=1")
+    holder.flags.append("--hold-version=4")
     cluster.found()
     for _ in range(2):
         # Only a leader that has heard of the hold keeps it for a removed member.
@@ -89,7 +89,7 @@ def replaced_holder(cluster):
         expect(ended.returncode == 0, f"replace fails: {ended.stderr}")
         holder.start()
         wait_voters(cluster.nodes, PATIENCE)
-        expect(other.status()["cluster_version"] == 1, "the replacement has raised the version")
+        expect(other.status()["cluster_version"] == 4, "the replacement has raised the version")
 
 
 def stale_after_restart(cluster):
