@@ -135,7 +135,8 @@ def replacement_is_refused_while_the_new_voters_reach_only_the_leader(_: None) -
                 return reply.status == 409 and "reaches no majority" in reply.json()["detail"]
 
             cluster.wait(is_refused, "the change is refused")
-            expect(all(role(leader, node) == "voter" for node in old), "the voters have changed")
+            expect(all(role(leader, node) in ("leader", "voter") for node in old),
+                   "the voters have changed")
         reply = leader.ask("PUT", "/v1/cluster/members?timeout=60s", voters, timeout=PATIENCE)
         expect(reply.status == 204, f"with open links the replacement gets {reply}")
         expect_completion(leader, new)
