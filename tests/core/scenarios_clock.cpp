@@ -107,6 +107,20 @@ TEST_CASE("after a stop of all nodes, dates add the outage", "[core][clock]") {
   CHECK(cluster.is_on_time());
 }
 
+// Catches a handover to the last node, in a term that the first one to stop knows nothing of.
+TEST_CASE("dates add the outage after the nodes have stopped one by one", "[core][clock]") {
+  Dated cluster;
+  cluster.crash(n3);
+  cluster.lose_peer(n1, n3);
+  cluster.decline(n1, true);
+  cluster.run_for(100ms);
+  cluster.crash(n1);
+  cluster.crash(n2);
+  cluster.pass(1h);
+  cluster.resume({n2, n3});
+  CHECK(cluster.is_on_time());
+}
+
 TEST_CASE("a step after the start does not count as part of the outage", "[core][clock]") {
   Dated cluster;
   cluster.stop_all_for(1h);
