@@ -289,6 +289,7 @@ def the_manual_elects_a_leader_and_registers_a_service(node):
             raise Stop
         cache.delete(lock.key)  # The candidate loses the lock, and campaigns again.
         lock.is_lost()
+        raise RequestFailed  # As `lock.set` does if the lock ends during the call.
 
     async def register(cache):
         async with cache.watch("lock/web/") as events:
