@@ -1340,7 +1340,7 @@ class Cache {
   // Removes `pin` from the query and returns its value, if it declines or lasts at most a minute.
   // Below cluster version 5 that needs no pin, and a server of 0.13.0 ignores the header.
   static std::string take_short_pin(std::string& query) {
-    const std::string pin = cache_detail::parameter_in(query, "pin").value_or("");
+    std::string pin = cache_detail::parameter_in(query, "pin").value_or("");
     const std::size_t at = ("&" + query).find("&pin=" + pin);
     const Duration ttl =
         cache_detail::parse_duration(cache_detail::parameter_in(query, "ttl").value_or(""));

@@ -49,7 +49,8 @@ std::string slip_in_new_path(const std::string& path) {
   std::filesystem::path walked;
   for (const std::filesystem::path& name : std::filesystem::path(path)) {
     std::error_code error;
-    if (std::filesystem::exists(walked /= name, error) || error) continue;
+    walked /= name;
+    if (std::filesystem::exists(walked, error) || error) continue;
     if (name == "." || name == "..") continue;
     if (std::string slip = slip_in_new_name(name.native()); !slip.empty()) return slip;
   }

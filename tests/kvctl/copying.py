@@ -61,7 +61,8 @@ def the_manual_names_the_largest_keys(kvctl):
     shown = run_manual(kvctl, largest).decode().splitlines()
     same([(row.split()[0], json.loads(row.split(" ", 2)[2])["key"]) for row in shown],
          [(kind, f"{name}:{n}") for kind, name in (("expiring", "b"),
-                                                   ("permanent", 'a "ttl": "size"'), ("pinned", "c"))
+                                                   ("permanent", 'a "ttl": "size"'),
+                                                   ("pinned", "c"))
           for n in range(11, 1, -1)])
     same(sum(each["size"] for each in kvctl.json("list --keys")), kvctl.target.status()["bytes"])
 

@@ -48,7 +48,8 @@ def test_only_a_write_pays_for_its_wait_during_a_pause(node: Node) -> None:
         for link, _ in links:
             link.request("GET", "/livez")
             link.getresponse().read()
-        if node.flags is not tls:  # These connect during the pause. A node sends one backup at once.
+        # These connect during the pause. A node sends one backup at once.
+        if node.flags is not tls:
             links += [(node.connect(), request) for request in requests[:-1]]
         with paused(node):
             for link, (method, target, body, _) in links:

@@ -26,7 +26,7 @@ void Deadlines::look(Instant now) {
   if (!has_stood_still && !may_log(*deadline, now)) return;
   core_.record_time(now);
   if (has_stood_still && core_.has_space() && !context_.shortage()) core_.hold_reads();
-  logged_ = {core_.log().last(), *deadline, now, logged_.pause};
+  logged_ = {core_.log().last(), deadline, now, logged_.pause};
 }
 
 bool Deadlines::is_near(Instant now) const {
