@@ -17,6 +17,7 @@ export function times(count, call) {
 export async function proxy(context, hold = () => {}, settings = {}) {
   const front = { requests: [], openings: [], connections: 0 };
   const server = http.createServer(async (request, response) => {
+    const closed = new Promise((resolve) => response.on("close", resolve));
     const isOpening = request.headers["idempotency-key"]?.endsWith(":1");
     (isOpening ? front.openings : front.requests).push(request);
     response.setHeader("X-Raft-Node", "1");
@@ -26,7 +27,7 @@ export async function proxy(context, hold = () => {}, settings = {}) {
     request.pipe(http.request(`http://${node}${url}`, { method, headers }, (answer) => {
       if (verdict === "lose") answer.resume().on("end", () => response.writeHead(502).end());
       else answer.pipe(response.writeHead(answer.statusCode, answer.headers));
-      response.on("close", () => answer.destroy());  // A watch would never end.
+      closed.then(() => answer.destroy());  // A watch would never end.
     }));
   });
   server.on("connection", () => ++front.connections).keepAliveTimeout = 0;
