@@ -16,8 +16,8 @@
 #include "kvserver/http/problem.hpp"
 #include "kvserver/http/request.hpp"
 #include "kvserver/http/response.hpp"
-#include "kvserver/kv/command.hpp"
-#include "kvserver/kv/records.hpp"
+#include "kvserver/store/command.hpp"
+#include "kvserver/store/records.hpp"
 
 namespace kv {
 

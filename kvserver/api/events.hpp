@@ -8,7 +8,7 @@
 #include <optional>
 #include <string>
 
-#include "kvserver/kv/history.hpp"
+#include "kvserver/store/history.hpp"
 
 namespace kv {
 

@@ -15,7 +15,7 @@
 #include "kvserver/input/characters.hpp"
 #include "kvserver/input/lines.hpp"
 #include "kvserver/input/values.hpp"
-#include "kvserver/kv/command.hpp"
+#include "kvserver/store/command.hpp"
 
 namespace kv {
 namespace {

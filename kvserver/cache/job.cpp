@@ -6,7 +6,7 @@
 #include <utility>
 
 #include "kvserver/cache/refusal.hpp"
-#include "kvserver/kv/command.hpp"
+#include "kvserver/store/command.hpp"
 
 namespace kv {
 namespace {

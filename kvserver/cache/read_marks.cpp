@@ -2,7 +2,7 @@
 
 #include <utility>
 
-#include "kvserver/kv/command.hpp"
+#include "kvserver/store/command.hpp"
 
 namespace kv {
 namespace {

@@ -6,7 +6,7 @@
 #include <unordered_map>
 #include <vector>
 
-#include "kvserver/kv/records.hpp"
+#include "kvserver/store/records.hpp"
 
 namespace kv {
 

@@ -9,7 +9,7 @@
 #include <map>
 #include <memory>
 
-#include "kvserver/kv/history.hpp"
+#include "kvserver/store/history.hpp"
 
 namespace kv {
 

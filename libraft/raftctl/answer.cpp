@@ -5,7 +5,7 @@
 #include <utility>
 
 #include <libraft/settings.hpp>
-#include "control/request.hpp"
+#include "node/control/request.hpp"
 #include "util/printable.hpp"
 
 namespace raft::ctl {

@@ -7,7 +7,7 @@
 #include <vector>
 
 #include <libraft/error.hpp>
-#include "control/channel.hpp"
+#include "node/control/channel.hpp"
 
 namespace raft::ctl {
 

@@ -6,8 +6,8 @@
 #include <string_view>
 #include <vector>
 
-#include "control/channel.hpp"
-#include "control/request.hpp"
+#include "node/control/channel.hpp"
+#include "node/control/request.hpp"
 
 namespace raft::ctl {
 

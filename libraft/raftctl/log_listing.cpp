@@ -6,7 +6,7 @@
 #include "legacy/old_log.hpp"
 #include "node/data_directory.hpp"
 #include "storage/log_store.hpp"
-#include "storage/wal_tail.hpp"
+#include "storage/rocks/wal_tail.hpp"
 #include "util/printable.hpp"
 
 namespace raft::ctl {

@@ -13,7 +13,7 @@
 #include <string>
 #include <vector>
 
-#include "kvserver/kv/store.hpp"
+#include "kvserver/store/store.hpp"
 
 namespace {
 

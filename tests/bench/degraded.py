@@ -2,7 +2,7 @@
 """Degrades one node of three, and measures the writes through the other two, beside etcd.
 
     tests/bench/degraded.py build/bench/kvserver/kvserver \\
-        build/bench/tests/system/libslow_sync_shim.so
+        build/bench/tests/kvserver/system/libslow_sync_shim.so
 
 A row has the rate before the fault, the share of it that is left in the last three seconds, and the
 second from which the rate stays at 70 % or more. Both systems have their default options, and all
@@ -136,7 +136,7 @@ def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__,
                                      formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("kvserver")
-    parser.add_argument("shim", help="the library of tests/system/slow_sync_shim.cpp")
+    parser.add_argument("shim", help="the library of tests/kvserver/system/slow_sync_shim.cpp")
     parser.add_argument("--seconds", type=int, default=15, help="of load after the fault")
     parser.add_argument("--only", default="", metavar="REGEX", help="such as 'syncs.*leader'")
     options = parser.parse_args()

@@ -1,1 +1,1 @@
-../overload/herds.py
+../kvserver/overload/herds.py

@@ -12,7 +12,7 @@ from front import Exchange
 from rig.checks import expect
 from rig.ports import HOST
 
-sys.path.append(str(pathlib.Path(__file__).resolve().parents[1] / "operator"))
+sys.path.append(str(pathlib.Path(__file__).resolve().parents[1] / "kvserver/operator"))
 
 from nginx import Nginx  # noqa: E402
 

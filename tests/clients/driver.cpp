@@ -1,4 +1,4 @@
-// The conformance suite's driver for cache.hpp: see README.md. tests/cpp_client adds four calls.
+// The conformance suite's driver for cache.hpp: see README.md. cpp_client adds four calls.
 #include <sys/wait.h>
 
 #include <atomic>

@@ -1,4 +1,4 @@
-#include "support/tcp_relay.hpp"
+#include "tests/support/tcp_relay.hpp"
 
 #include <algorithm>
 #include <array>

@@ -15,7 +15,7 @@
 #include <string_view>
 #include <utility>
 
-#include "support/tls_peer.hpp"
+#include "tests/support/tls_peer.hpp"
 
 namespace test {
 

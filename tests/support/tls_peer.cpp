@@ -1,4 +1,4 @@
-#include "support/tls_peer.hpp"
+#include "tests/support/tls_peer.hpp"
 
 #include <openssl/err.h>
 #include <openssl/hmac.h>

@@ -7,7 +7,7 @@
 #include <string>
 
 #include <libraft/legacy.hpp>
-#include "storage/rocks_engine.hpp"
+#include "storage/rocks/rocks_engine.hpp"
 
 namespace raft::legacy {
 

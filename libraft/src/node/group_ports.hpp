@@ -13,7 +13,7 @@
 #include "replica/ports.hpp"
 #include "storage/kv_engine.hpp"
 #include "storage/log_store.hpp"
-#include "storage/storage_thread.hpp"
+#include "storage/rocks/storage_thread.hpp"
 #include "util/mutex.hpp"
 
 namespace raft::node {

@@ -1,0 +1,12 @@
+if(NOT TARGET kvctl)
+  return()
+endif()
+find_program(python python3 REQUIRED)
+raft_register(kvctl.commands COMMAND ${python} -B ${CMAKE_CURRENT_SOURCE_DIR}/commands.py
+  $<TARGET_FILE:kvserver> $<TARGET_FILE:kvctl>)
+raft_register(kvctl.copying COMMAND ${python} -B ${CMAKE_CURRENT_SOURCE_DIR}/copying.py
+  $<TARGET_FILE:kvserver> $<TARGET_FILE:kvctl>)
+if("kvserver/system" IN_LIST folders)  # That folder builds the shim.
+  raft_register(kvctl.troubles COMMAND ${python} -B ${CMAKE_CURRENT_SOURCE_DIR}/troubles.py
+    $<TARGET_FILE:kvserver> $<TARGET_FILE:kvctl> $<TARGET_FILE:slow_sync_shim>)
+endif()
