@@ -47,10 +47,26 @@ const char* to_string(Errc);
 /// One sentence for a person.
 const char* message(Errc);
 
-/// An error with details for a person: the file, the key, the address.
+/// Tells apart the cases of one code that a program may treat differently.
+enum class Cause : std::uint8_t {
+  none,
+  cancelled,         ///< timed_out, unknown_outcome: the caller has cancelled the request.
+  not_started,       ///< no_leader: this node does not take part yet; see Status::waiting_for.
+  member_restoring,  ///< conflict: a change of members needs a member that restores a snapshot.
+  no_successor,      ///< conflict: no new voter could be elected yet.
+  cluster_exists,    ///< conflict: a bootstrap has met a cluster, which this node may join.
+  not_reached,       ///< timed_out: the leader cannot dial this joining node at its address.
+  no_digest,         ///< conflict: the member that is to be trusted has no state of its own.
+  state_differs,     ///< corrupt: a comparison has found this replica's state wrong.
+  no_space,          ///< storage_full, storage_failed: the disk or the quota is full.
+};
+
+/// An error. Programs decide by `code` and `cause`.
 struct Error {
   Errc code{};
+  /// For a person: the file, the key, the address. Its wording changes between releases.
   std::string detail{};
+  Cause cause = Cause::none;
 };
 
 /// Whether the request was certainly not applied and may succeed later, so that it can be sent
@@ -75,12 +91,15 @@ class Failure : public std::runtime_error {
  public:
   explicit Failure(const Error& error)
       : std::runtime_error(error.detail.empty() ? message(error.code) : error.detail),
-        code_(error.code) {}
+        code_(error.code),
+        cause_(error.cause) {}
 
   Errc code() const { return code_; }
+  Cause cause() const { return cause_; }
 
  private:
   Errc code_;
+  Cause cause_;
 };
 
 /// Thrown by a state machine for a command or a snapshot that only a newer version of the program

@@ -40,6 +40,7 @@ enum class LogFormat : std::uint8_t {
 /// Bytes that could move a cursor or forge a line come out as \xnn, and long lines are cut.
 class LogWriter {
  public:
+  /// Throws a Failure with `busy` if the system refuses the thread.
   LogWriter(LogFormat format, LogLevels levels, int descriptor = 2);
   ~LogWriter();
   LogWriter(const LogWriter&) = delete;

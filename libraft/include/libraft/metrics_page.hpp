@@ -1,4 +1,4 @@
-// Writes Prometheus's text format, for the metrics of libraft and of kvserver.
+// Writes Prometheus's text format, for the program's own metrics beside those of metrics_text().
 #pragma once
 
 #include <cstdint>
@@ -8,10 +8,10 @@
 
 #include <libraft/types.hpp>
 
-namespace raft::detail {
+namespace raft::metrics {
 
 /// Writes families of samples: HELP and TYPE once, then the samples.
-class MetricsPage {
+class Page {
  public:
   /// `name` must stay valid until the next family begins.
   void family(std::string_view name, std::string_view type, std::string_view help);
@@ -39,6 +39,7 @@ class MetricsPage {
 std::string decimal(double value, int digits_max);
 /// Returns `name="value"`. The value must need no escaping.
 std::string label(std::string_view name, std::string_view value);
+/// Returns the label by which the `raft_*` metrics name a member.
 std::string peer_label(NodeId peer);
 
-}  // namespace raft::detail
+}  // namespace raft::metrics

@@ -60,8 +60,8 @@ auto as_result(Token&& token);
 ///
 /// **Coroutines and g++ 12.** This compiler destroys twice what is made inside a `co_await`
 /// expression by braces without a constructor, and every lambda there that owns something: memory
-/// is corrupted. So libraft's parameter types have constructors. Give a lambda that captures more
-/// than references and numbers a name first:
+/// is corrupted. So libraft's parameter types have constructors, and async_read() does not compile
+/// with such a lambda. Give a lambda that captures more than references and numbers a name first:
 ///
 ///     const auto find = [this, key] { return jobs.at(key); };
 ///     co_await group.async_read(raft::ReadLevel::linearizable, find, boost::asio::use_awaitable);
@@ -77,10 +77,11 @@ class Group {
   Group& operator=(const Group&) = delete;
 
   /// Replicates and applies one command. Completes with (error_code, Applied).
-  /// Errors: busy, dropped, too_large, invalid_argument (a session's client above 64 bytes, or its
-  /// sequence 0), storage_full, version_too_old: not applied; session_expired; unknown_outcome:
-  /// cancelled, or ProposeOptions::deadline passed, or the leader died or hung. timed_out: not
-  /// applied, for it reached the leader too late.
+  /// Errors: busy, dropped, too_large, invalid_argument (StateMachine::known_commands() does not
+  /// know it, a session's client is above 64 bytes, or its sequence 0), storage_full,
+  /// version_too_old (the text names the old members): not applied; session_expired;
+  /// unknown_outcome: cancelled, or ProposeOptions::deadline passed, or the leader died or hung.
+  /// timed_out: not applied, for it reached the leader too late.
   ///
   /// Commands that one thread proposes on one node take effect in the order of the calls, whatever
   /// happens to the leader. One may fail, but it is never applied after a later one, unless the
@@ -104,9 +105,9 @@ class Group {
   /// Errors: as async_read_barrier; invalid_argument if `function` throws; storage_full while a
   /// restore that has begun to replace the state waits for space.
   template <class Function, class Token>
-  auto async_read(ReadLevel level, Duration deadline, Function function, Token&& token);
+  auto async_read(ReadLevel level, Duration deadline, Function&& function, Token&& token);
   template <class Function, class Token>
-  auto async_read(ReadLevel level, Function function, Token&& token);
+  auto async_read(ReadLevel level, Function&& function, Token&& token);
 
   /// Completes with (error_code) when the new membership is committed and no longer joint.
   /// A change without MembershipChange::expected_index first waits for one that is under way.
@@ -267,8 +268,8 @@ class Node {
   /// they like. Converts a directory of release aa8bf2e first. Blocks.
   /// Errors name the directory, file, key or address: invalid_argument (options, the files of TLS,
   /// or the address cannot be listened on, or others may write to the directory), busy (another
-  /// process has the directory), corrupt, id_taken (the directory belongs to another node id),
-  /// data_missing, newer_format, storage_full, storage_failed.
+  /// process has the directory, or the system refuses a thread), corrupt, id_taken (the directory
+  /// belongs to another node id), data_missing, newer_format, storage_full, storage_failed.
   LIBRAFT_ASIO_ABI
   static Result<std::unique_ptr<Node>> open(boost::asio::io_context& context, NodeOptions options);
   /// The same on an executor. That of an io_context is as good as the context. Any other one, such
@@ -300,9 +301,11 @@ class Node {
   /// The first bootstrap of group 0 begins with the backup that `raftctl restore` has left in the
   /// data directory, if there is one. It fails with `conflict` if that copy is unfinished or lies
   /// in the directory's parent, or if GroupOptions::founding names another first state.
-  /// Errors: corrupt, invalid_argument (options; the group runs already; nothing is on disk and
-  /// GroupOptions::founding names no way to begin), conflict (the node belongs to another cluster
-  /// than founding.cluster; the group was deleted), data_missing, newer_format, storage_full,
+  /// The first start after recover() applies the whole log and writes a snapshot.
+  /// Errors: corrupt, invalid_argument (options; the group runs already; the machine is not new;
+  /// nothing is on disk and GroupOptions::founding names no way to begin, or contradicts itself),
+  /// conflict (the node belongs to another cluster than founding.cluster; the group was deleted; it
+  /// was erased and is to be bootstrapped), data_missing, newer_format, storage_full,
   /// storage_failed, stopped, busy, and those of the machine.
   Result<Group*> start_group(GroupOptions options, StateMachine& machine);
   /// The same for a machine that the node owns.
@@ -317,8 +320,8 @@ class Node {
   auto async_stop_group(GroupId id, Duration grace, Token&& token);
 
   /// Drops this node's replica of a group that lives on, for a move or a repair. To end the group
-  /// itself, call delete_group(). A group's id is used once in a cluster: if you bootstrap an
-  /// erased id again, another node's replica of the old group may take the place of the new one.
+  /// itself, call delete_group(). A group's id is used once in a cluster, so this node refuses to
+  /// bootstrap an erased id again.
   ///
   /// Erases the log and the snapshots of a group that does not run; the store of a durable machine
   /// is the caller's to move away afterwards. The node can then join the group again. A small
@@ -340,8 +343,9 @@ class Node {
   /// one with the highest last_index; Status::term says nothing about the log. Indexes and terms go
   /// on far above any that `lost` can have given out, and its other replicas can never enter the
   /// new group. `lost` must be stopped, and `machine` be a new one on its store, if it has one.
-  /// Afterwards `lost` cannot start here any more: delete it, start `fresh` on the same store or an
-  /// empty one, and add members. Blocks. After a crash or an error, call it again.
+  /// Afterwards `lost` cannot start here any more: delete it, start `fresh` with another new
+  /// machine, on the same store or an empty one, and add members. Blocks. After a crash or an
+  /// error, call it again with a new machine.
   /// Errors: as erase_group(); conflict (`fresh` has or had data here, or was deleted),
   /// data_missing, and those of the machine.
   Result<void> recover_group(GroupId lost, GroupId fresh, StateMachine& machine);

@@ -69,6 +69,10 @@ std::string to_string(const Inspection&);
 /// state is out of service, or from which another was recovered, does not start afterwards and is
 /// to be erased; if all groups are so, the call fails.
 ///
+/// The lost nodes may have given out indexes after the survivor's last one. So the next start of
+/// each group applies the whole log, writes a snapshot, and skips indexes as Founding::backup does.
+/// The disk needs room for that snapshot.
+///
 /// One write decides: after a crash the node belongs to the old cluster or to the new one, and the
 /// call may be repeated. A lost identity is made anew from the log, which must name `node`. Errors:
 /// as inspect(); id_taken: the directory belongs to another node; conflict: no membership names it,
@@ -76,19 +80,10 @@ std::string to_string(const Inspection&);
 /// storage_full, storage_failed.
 Result<ClusterId> recover(const std::string& directory, NodeId node, MachineKind machine);
 
-/// A cluster that is founded on a backup, or after skip_indexes(), skips at least so many indexes.
+/// A cluster that begins with a backup, or after recover(), skips at least so many indexes. It
+/// continues at the time of day in microseconds, rounded up to a multiple of this number. So two
+/// clusters that begin on one state must begin 1.05 s apart.
 inline constexpr std::uint64_t skipped_indexes_min = std::uint64_t{1} << 20;
-
-/// Call it after recover() for each group whose clients see indexes, for example as versions or
-/// fencing tokens: the lost nodes may have given out indexes after the survivor's last one. Applies
-/// the whole log to the machine, writes a snapshot, and moves the log to the time of day in
-/// microseconds, as Founding::backup does. Returns that index. It is rounded up to a multiple of
-/// `skipped_indexes_min`, so two clusters that begin on one state must begin 1.05 s apart.
-///
-/// `machine` is as start_group() takes it; the node then starts with a new one. The disk needs room
-/// for a snapshot. After a crash the call may be repeated. Errors: as inspect(); conflict: the
-/// group has other members, or the machine's store is another group's; the machine's own.
-Result<Index> skip_indexes(const std::string& directory, StateMachine& machine, GroupId group = {});
 
 /// Verifies a file with the bytes of Group::async_backup(). Errors: data_missing: there is none;
 /// corrupt: it is no backup, or not all of one; newer_format, storage_failed.

@@ -36,36 +36,16 @@ struct Timing {
   Duration heartbeat = std::chrono::milliseconds(50);
   /// T: a follower waits for a random time in [T, 2T) before it campaigns.
   Duration election_timeout = std::chrono::milliseconds(500);
-  /// A follower that receives a snapshot asks again when no byte has come within this time.
-  Duration snapshot_retry = std::chrono::seconds(1);
-  /// A follower ends a transfer without progress for this long; the leader after twice that. At
-  /// most a day.
-  Duration snapshot_patience = std::chrono::seconds(30);
 };
 
-/// Limits on memory and on data in flight, in bytes unless the name says otherwise.
+/// Limits on memory, in bytes unless the name says otherwise.
 struct Limits {
   /// Of one command. It travels in one frame of 8 MiB: at most 1 KiB less than that.
   std::size_t command_bytes_max = std::size_t{4} << 20;
-  std::size_t append_bytes_max = std::size_t{1} << 20;    ///< Entries in one message; as above.
-  std::size_t inflight_bytes_max = std::size_t{8} << 20;  ///< Per peer; at most 32 MiB.
-  std::size_t inflight_appends_max = 256;                 ///< Messages, per peer.
-  /// While a batch of entries is being written, new ones gather up to so much and are then written
-  /// together. 0: each is written at once.
-  std::size_t gathered_bytes_max = std::size_t{256} << 10;
-  /// Beyond: `busy`. So it is when the commands of waiting callers exceed this and
-  /// `apply_bytes_max` together.
+  /// Beyond: `busy`. So it is when the commands of waiting callers exceed this by 8 MiB.
   std::size_t uncommitted_bytes_max = std::size_t{64} << 20;
-  std::size_t apply_bytes_max = std::size_t{8} << 20;   ///< Handed out but not yet applied.
   std::size_t log_cache_bytes = std::size_t{32} << 20;  ///< In memory for peers that lag.
   std::size_t pending_proposals_max = 65536;            ///< Waiting callers; beyond: `busy`.
-  std::size_t pending_reads_max = 65536;
-  /// A snapshot is written, sent and received in pieces of this size; at most 1 MiB.
-  std::size_t snapshot_chunk_bytes = std::size_t{256} << 10;
-  /// Snapshot bytes that a follower has asked for and not yet written: at least one chunk, at most
-  /// 1 GiB. Absent: a transfer's window grows up to 16 MiB, as far as the link and the disk keep
-  /// up.
-  std::optional<std::size_t> snapshot_window_bytes{};
 };
 
 /// When the log is shortened.
@@ -90,6 +70,10 @@ struct Retention {
   /// state is written more often, and a follower that was away needs a snapshot sooner. It has no
   /// effect on a durable machine.
   std::uint32_t snapshot_log_percent = 100;
+  /// For commands that are batches: how many operations one has. Once the log exceeds
+  /// `snapshot_log_bytes`, each counts as an entry for `snapshot_bytes_per_entry`, so that a
+  /// restart does not replay millions of small ones. Runs beside apply(), and must not throw.
+  std::size_t (*count_operations)(BytesView command) = nullptr;
 };
 
 /// How damage of the state machine is found and repaired. The same on all nodes; works from version
@@ -177,10 +161,8 @@ struct GroupOptions {
   Timing timing{};
   Limits limits{};
   Retention retention{};
-  bool pre_vote = true;      ///< Off only to study disruption.
-  bool check_quorum = true;  ///< Off only to study partitions.
   /// ReadLevel::lease asks no other node while the leader has heard from a majority lately. Trusts
-  /// clocks to drift less than 10 %. Needs check_quorum, and the same on all nodes.
+  /// clocks to drift less than 10 %. The same on all nodes.
   bool lease_reads = false;
   /// A busy leader sends at once only to the quickest majority, and to the other nodes once a tick,
   /// which saves them most of their syncs. When a node of that majority stalls, requests wait up to
@@ -203,7 +185,7 @@ struct GroupOptions {
   /// leaders of many groups spread over the nodes. The same on all nodes.
   bool spread_leaders = false;
   /// Asks each member every second how it is, so that followers too notice one that hangs or cannot
-  /// serve: see MemberVersion::is_silent and MemberVersion::health.
+  /// serve: see Status::members.
   bool probe_members = false;
   /// A leader whose disk or state machine hangs, or is much slower than those of others, transfers
   /// leadership. Off: it stays, and sets the pace of the group.
@@ -232,8 +214,7 @@ struct NodeOptions {
   /// The address that other nodes dial; empty: `listen` with the real port, which must not be
   /// 0.0.0.0 or [::] then.
   std::string advertise{};
-  /// Absent: no encryption, so any client that reaches `listen` can take over the cluster. All
-  /// nodes have it, or none.
+  /// Absent: no encryption, and only loopback unless `trusts_network`. All nodes have it, or none.
   std::optional<TlsFiles> tls{};
   /// Threads for state machines that may block, for snapshots and for old log entries. While long
   /// jobs occupy all of them the node adds more, up to this number for each group.
@@ -245,7 +226,8 @@ struct NodeOptions {
   LogLevel log_level = LogLevel::info;
   /// Called at most once for each start of a group, on the node's executor, when the group has
   /// failed: storage or the state machine failed, its identity was refused, it was removed, or
-  /// joining timed out. The node stays up to answer pending requests.
+  /// joining timed out. The node stays up to answer pending requests. With `stopped` it reports
+  /// that one of its paths has come to name another directory; for group 0 if it runs none.
   std::function<void(GroupId, const Error&)> on_failure{};
   /// Called on the node's executor whenever a group of this node learns of another leader, which
   /// may be this node, or of none (0). The news may be out of date: of two leaders the one with the
@@ -253,8 +235,13 @@ struct NodeOptions {
   std::function<void(GroupId, NodeId leader, Term term)> on_leader_change{};
   /// The directories of durable state machines that may be on other disks than `data_dir`. The node
   /// is short of space if any of these disks is. On another disk, the node keeps a file `reserve`
-  /// of 64 MiB in the directory, if the directory exists when the node opens.
+  /// of 64 MiB in the directory, if the directory exists when the node opens. The node stops if a
+  /// disk is mounted over one of them.
   std::vector<std::string> store_dirs{};
+  /// Lets a node without `tls` take connections beyond loopback. Any host that reaches its port can
+  /// then take over the cluster. Off: Node::open() refuses such an address in `listen`, or in
+  /// `advertise` for a shared port, and Node::adopt() refuses such a connection.
+  bool trusts_network = false;
 };
 
 }  // namespace raft

@@ -18,7 +18,7 @@
 
 namespace raft {
 
-/// Keys have 1 to 65,535 bytes, values less than 4 GiB. "The writer" is one thread at a time: the
+/// Keys have 0 to 65,535 bytes, values less than 4 GiB. "The writer" is one thread at a time: the
 /// one that calls apply(). Who may read beside it, depends on the kind of map. Errors are those of
 /// a disk: corrupt (also a block that cannot be read, or a file that has vanished), storage_full,
 /// storage_failed.
@@ -30,7 +30,8 @@ class OrderedMap {
     std::optional<BytesView> after{};  ///< Only keys behind it in that order: the last of the page
                                        ///< before. It begins with the prefix.
     bool descending = false;
-    BytesView before{};  ///< For scan(): if this key is there, it is visited before the range.
+    /// For scan(): if this key is there, it is visited before the range.
+    std::optional<BytesView> before{};
   };
 
   /// Returns false to end the visit. The views are valid during the call. A visitor must not wait
@@ -40,6 +41,11 @@ class OrderedMap {
   /// For a machine that counts its keys in a record of the map: how many records this one accounts
   /// for, itself included, and 0 for all others. Called on the thread that reads the snapshot.
   using Tally = std::function<Result<std::uint64_t>(BytesView key, BytesView value)>;
+
+  /// Asked when the visitor of skip_scan() has returned false for a key of the range. Returns the
+  /// `after` of the range's next part: it begins with the prefix, and does not precede that key in
+  /// the range's order. It must stay valid until the next visit. Absent: the scan ends.
+  using Skip = std::function<std::optional<BytesView>()>;
 
   /// The content of one moment, in key order, while writes go on. One thread at a time.
   class View {
@@ -57,7 +63,7 @@ class OrderedMap {
   class Replacement {
    public:
     virtual ~Replacement() = default;
-    /// Keys come in ascending order.
+    /// Keys come in ascending order. Errors also: too_large, as put().
     virtual Result<void> add(BytesView key, BytesView value) = 0;
     /// The one step that makes the new content the present one. A map on disk keeps `applied` and
     /// `meta` with it, and all of that survives a power cut when this returns. Call it once.
@@ -67,21 +73,19 @@ class OrderedMap {
 
   virtual ~OrderedMap() = default;
 
-  // The writer's side: changes are seen by find() and walk() at once. These calls report no error:
-  // where a disk can fail, the next commit() does.
+  // The writer's side: changes are seen by find() and walk() at once. These calls report no error
+  // of a disk: the next commit() does.
 
   /// These keys will be looked up soon. Only makes that faster: all wait for memory at the same
   /// time.
   virtual void expect(std::span<const Bytes> keys) { static_cast<void>(keys); }
-  /// What is stored under a key, valid until the writer's next call. put() and erase() write the
-  /// key that was looked up last, once, so that a write searches the map once. Its bytes must live
-  /// until then.
+  /// What is stored under a key, valid until the writer's next call, whose argument it may be. If
+  /// that call writes the same key, the map in memory does not search for it again.
   virtual std::optional<BytesView> find(BytesView key) = 0;
-  /// As find(), for a caller who knows whether the key is there: it need not be read from a disk.
-  virtual void select(BytesView key) = 0;
-  virtual void put(BytesView value) = 0;
-  /// Only of a key that is there.
-  virtual void erase() = 0;
+  /// Errors: too_large for the key or the value, and then nothing has changed.
+  virtual Result<void> put(BytesView key, BytesView value) = 0;
+  /// Ignores an absent key.
+  virtual void erase(BytesView key) = 0;
   /// As scan(), upwards only.
   virtual void walk(const Range& range, const Visitor& visit) = 0;
 
@@ -97,7 +101,8 @@ class OrderedMap {
   /// For capture() and restore() of a state machine: a view as a stream of bytes, and back. Equal
   /// contents give equal bytes, whatever the kind of map. A restore is all or nothing, and its
   /// memory is bounded by the largest value. Errors also: newer_format, and the snapshot's own.
-  /// With a tally, both end with corrupt unless its sum is the number of records.
+  /// With a tally, both end with corrupt unless its sum is the number of records. A capture ends
+  /// with too_large at a key that is too long, which release 0.13.0 could store on disk: erase it.
   std::unique_ptr<SnapshotReader> capture();
   std::unique_ptr<SnapshotReader> capture(Tally tally);
   static std::unique_ptr<SnapshotReader> capture(std::unique_ptr<View> view, Tally tally);
@@ -106,11 +111,17 @@ class OrderedMap {
 
   // The readers' side.
 
-  /// Both visit what is there as of one moment.
+  /// Each call visits what is there as of one moment.
   virtual Result<void> get(std::span<const Bytes> keys, const Visitor& visit) const = 0;
-  virtual Result<void> scan(const Range& range, const Visitor& visit) const = 0;
+  Result<void> scan(const Range& range, const Visitor& visit) const {
+    return skip_scan(range, visit, {});
+  }
+  /// A scan that can jump over keys without reading them. `skip` may be null.
+  virtual Result<void> skip_scan(const Range& range, const Visitor& visit,
+                                 const Skip& skip) const = 0;
   /// As get(), for a thread that must not wait for a disk. Errors also: busy, where get() is
-  /// needed; some keys may have been visited by then.
+  /// needed; some keys may have been visited by then. For up to four keys, the map on disk also
+  /// reads from the kernel's page cache.
   virtual Result<void> get_cached(std::span<const Bytes> keys, const Visitor& visit) const {
     return get(keys, visit);
   }

@@ -8,7 +8,9 @@
 #include <libraft/log_writer.hpp>
 #include <libraft/membership.hpp>
 #include <libraft/metrics.hpp>
+#include <libraft/metrics_page.hpp>
 #include <libraft/node.hpp>
+#include <libraft/node_files.hpp>
 #include <libraft/offline.hpp>
 #include <libraft/options.hpp>
 #include <libraft/ordered_map.hpp>
@@ -18,5 +20,6 @@
 #include <libraft/settings.hpp>
 #include <libraft/state_machine.hpp>
 #include <libraft/status.hpp>
+#include <libraft/tls.hpp>
 #include <libraft/types.hpp>
 #include <libraft/version.hpp>

@@ -63,7 +63,7 @@ struct Session {
   Session() = default;
   Session(Bytes name, std::uint64_t number) : client(std::move(name)), sequence(number) {}
 
-  Bytes client;                ///< 1 to 64 bytes, unique per client.
+  Bytes client;                ///< 1 to 64 bytes. Draw a new name whenever you count from 1.
   std::uint64_t sequence = 0;  ///< From 1, each request one higher.
 };
 
@@ -76,8 +76,9 @@ struct ProposeOptions {
   Session session;  ///< An empty client: no session.
   /// From now. Then `no_leader` if nothing was sent, else `unknown_outcome`. 0: default_deadline.
   Duration deadline{0};
-  /// The version of the state machine that the command needs. While the cluster runs an older one,
-  /// the command is refused with `version_too_old`; Status::version_waits_for names the members.
+  /// The version of the state machine that the command needs, unless StateMachine::known_commands()
+  /// names a higher one. While the cluster runs an older one, the command is refused with
+  /// `version_too_old`; Status::version_waits_for names the members.
   std::uint32_t machine_version = 1;
   /// Binds the command to this node's leadership in that term, which
   /// Group::async_await_leadership() gives: it is never forwarded, and ends with `not_leader`

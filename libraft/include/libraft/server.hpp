@@ -35,13 +35,13 @@ struct LIBRAFT_STD_ABI ServerOptions {
   /// "host:port" of each process's Raft port, by id; the same list for all. Together they found a
   /// cluster, once. Later the members are read from the data directory; the list gives this
   /// process's own address, and where to look for members that are not connected. A node that
-  /// is added later leaves it empty, and sets `node.listen` and `group.founding`: see
-  /// join_through() and wait_to_be_added().
+  /// is added later also sets `group.founding`, which goes before the list: see join_through() and
+  /// wait_to_be_added().
   std::map<std::uint64_t, std::string> members{};
   /// How long a call without a deadline of its own waits before it throws; at most half an hour.
   Duration patience = std::chrono::seconds(30);
   /// All other options: the log's sink, an address to listen on other than that in `members`,
-  /// limits, attributes, another way to found or join (then without `members`).
+  /// limits, attributes, another way to start.
   NodeOptions node{};
   GroupOptions group{};
   /// Opens the socket `control` in the data directory, through which raftctl operates this node.
@@ -70,8 +70,8 @@ struct LIBRAFT_STD_ABI ServerOptions {
 class Server {
  public:
   /// Opens the data directory and starts; does not wait for other processes. `machine` must outlive
-  /// the server, whose threads call it. It must be a new object: the server rebuilds the state
-  /// from the data directory, and would apply commands twice to a machine that was used before.
+  /// the server, whose threads call it. It must be a new object, since the server rebuilds the
+  /// state from the data directory. Errors: as Node::open() and Node::start_group().
   Server(ServerOptions options, StateMachine& machine);
   /// For libraft itself: the same calls on any kind of node, such as one of sim::TestCluster.
   explicit Server(std::unique_ptr<detail::ServerPort> port, Duration patience);
@@ -82,10 +82,11 @@ class Server {
 
   /// Replicates and applies one command, on any node, and returns what the machine replied. Waits
   /// for a leader, and for the next one when it dies: the command is executed once.
-  /// Throws when `patience` is over, or at once if it never can succeed.
+  /// Throws when `patience` is over, or at once if it never can succeed or
+  /// StateMachine::known_commands() refuses it.
   Bytes execute(const Bytes& command);
-  /// The same for a command that needs this version of the state machine. While the cluster runs an
-  /// older one it throws version_too_old, with the members that are still old.
+  /// The same for a command that needs at least this version of the state machine. While the
+  /// cluster runs an older one it throws version_too_old, with the members that are still old.
   Bytes execute_at_version(std::uint32_t machine_version, const Bytes& command);
   /// As execute(), with a deadline, a client's own session or a term, and with the command's place
   /// in the log. Errors: as Group::async_propose().

@@ -1,4 +1,4 @@
-// What people write in flags, files and requests: addresses, durations, sizes. Pure functions.
+// What people write in flags, files and requests: addresses, durations, sizes.
 #pragma once
 
 #include <cstdint>
@@ -32,14 +32,24 @@ bool is_wildcard(const Address& address);
 /// Digits only: no sign, no space, no other base. Absent: not of that form, or above 2^64 - 1.
 std::optional<std::uint64_t> parse_number(std::string_view text);
 
-/// A whole number with one of the units ms, s, m, h. Absent: not of that form, or too large.
+/// Seconds ("60", "0.5"), or numbers with units from largest to smallest ("500ms", "1h30m",
+/// "1.5 days"), rounded up to a nanosecond. Case and blanks are ignored, but "1M" might mean a
+/// month. Absent: invalid, ambiguous or too large.
 std::optional<Duration> parse_duration(std::string_view text);
 /// In the largest unit that loses nothing: "500ms", "30s", "5m".
 std::string format_duration(Duration duration);
 
-/// A whole number of bytes, alone or with one of the units B, KiB, MiB, GiB. Absent as above.
+/// "100", "64MiB", "1.5 GB", "512Mi" or "1g", rounded up to a byte. kB, MB, GB and TB are powers of
+/// 1000, and all other units powers of 1024. Absent as above.
 std::optional<std::uint64_t> parse_size(std::string_view text);
 /// In the largest unit that loses nothing: "64MiB".
 std::string format_size(std::uint64_t bytes);
+
+/// Returns a value or a whole message without PEM text, without the credentials and queries of
+/// URLs, and without words that look random. File names with an extension, paths whose first
+/// directory exists, and addresses stay. So does a secret that is short or made of ordinary words.
+std::string without_secrets(std::string_view text);
+/// Stands in a message for what is hidden. `setting` tells the user where to look.
+std::string hidden_secret(std::string_view setting = {});
 
 }  // namespace raft

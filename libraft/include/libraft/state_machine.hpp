@@ -1,6 +1,7 @@
 // The interface of a replicated state machine, implemented by the user.
 #pragma once
 
+#include <concepts>
 #include <cstddef>
 #include <cstdint>
 #include <memory>
@@ -52,14 +53,54 @@ std::unique_ptr<SnapshotReader> snapshot_of(Bytes state);
 /// Reads the whole snapshot, for restore().
 Result<Bytes> read_all(SnapshotReader& snapshot);
 
+/// Which commands a state machine knows: see StateMachine::known_commands().
+class KnownCommands {
+ public:
+  /// Returns the GroupOptions::machine_version of the first release that executes the command: 1 in
+  /// a new service. Absent: the command is unknown. It runs beside apply(), on the node's executor,
+  /// so it must be quick and depend on its argument alone. An exception refuses the command.
+  using VersionOf = std::optional<std::uint32_t> (*)(BytesView command);
+
+  /// Knows every command, from version 1 on.
+  KnownCommands() = default;
+  KnownCommands(VersionOf function) : functions_{function} {}
+  /// Takes a lambda that captures nothing, and so cannot reach the state.
+  template <std::convertible_to<VersionOf> Function>
+  KnownCommands(Function function) : functions_{function} {}
+
+  /// For a machine that wraps another and adds commands: `added` is asked first.
+  KnownCommands with(VersionOf added) const {
+    KnownCommands all = *this;
+    all.functions_.insert(all.functions_.begin(), added);
+    return all;
+  }
+
+  std::optional<std::uint32_t> version_of(BytesView command) const {
+    for (const VersionOf function : functions_) {
+      if (function == nullptr) return 1;
+      if (const std::optional<std::uint32_t> version = function(command)) return version;
+    }
+    return std::nullopt;
+  }
+
+ private:
+  std::vector<VersionOf> functions_{nullptr};  ///< Null knows every command.
+};
+
 class DurableStateMachine;
 class MemoryMachine;
+namespace replica {
+class Machine;
+}
 
 /// A deterministic machine: the same entries in the same order give the same state and replies on
 /// every node, so apply() must not look at clocks, randomness, addresses or other state.
 ///
 /// Volatile by default: libraft rebuilds it after a restart from its newest snapshot and the log.
 /// Only one thread at a time calls it, except to read captures and where it says "any thread".
+///
+/// Each start needs a new object: libraft refuses one whose state it has changed before. Assigning
+/// a new machine makes an object new again.
 class StateMachine {
  public:
   virtual ~StateMachine() = default;
@@ -69,11 +110,23 @@ class StateMachine {
   /// A known command with bad arguments gets a reply too, for any exception stops the replica. For
   /// a command of an unknown kind, throw NewerFormat and change nothing: a newer replica executes
   /// it, so a reply would let the replicas diverge. Such a command stops every replica that does
-  /// not know it, so check what clients send before you propose it.
+  /// not know it, so keep it out of the log with known_commands().
   ///
   /// A reply that is too large for a frame of 8 MiB reaches no other node: a client that proposed
   /// there gets unknown_outcome.
   virtual Bytes apply(const AppliedEntry& entry) = 0;
+
+  /// Returns the static function that libraft asks before it logs a command, on the node that
+  /// proposes it and again on the leader. An unknown command is refused with `invalid_argument`,
+  /// and one that needs a newer version than the cluster runs with `version_too_old`. Called once
+  /// for each start. By default every command is logged.
+  ///
+  ///     static std::optional<std::uint32_t> version_of(std::string_view command) {
+  ///       if (command == "up") return 1;
+  ///       return std::nullopt;
+  ///     }
+  ///     raft::KnownCommands known_commands() const override { return version_of; }
+  virtual KnownCommands known_commands() const { return {}; }
 
   /// The commands of the next calls of apply(). A machine with much data in memory can have the
   /// processor fetch what all of them need at the same time. Must not change the state: a command
@@ -141,6 +194,10 @@ class StateMachine {
   /// in place of dynamic_cast, which crashes on a machine that is compiled with -fno-rtti.
   virtual DurableStateMachine* as_durable_machine() { return nullptr; }
   virtual MemoryMachine* as_memory_machine() { return nullptr; }
+
+ private:
+  friend class replica::Machine;
+  bool is_used_ = false;  ///< An entry or a snapshot has changed the state.
 };
 
 /// A StateMachine that is simpler to write, for a state that is small enough to be copied. Nothing
@@ -208,8 +265,9 @@ class DurableStateMachine : public StateMachine {
   Result<void> restore(SnapshotReader&) final { return Errc::invalid_argument; }
 
   /// Whether the store has data that no commit() or restore() has written. Asked at a start while
-  /// durable_index() is 0: such a store needs Founding::from_store.
-  virtual bool has_prior_state() const { return false; }
+  /// durable_index() is 0: such a store needs Founding::from_store. Return false without a look
+  /// only if nothing but libraft can have written the store, as for the disk map.
+  virtual bool has_prior_state() const = 0;
 
   /// With Integrity::heal: the state is damaged or differs from the majority's, and the next call
   /// is restore(). Keeps the present files for inspection, in place of those kept earlier, so that

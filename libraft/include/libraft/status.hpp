@@ -51,29 +51,50 @@ struct MemberHealth {
   bool is_slow = false;
 };
 
-/// A peer as the leader sees it.
-struct PeerStatus {
-  NodeId id{};
+/// How far the leader has brought another member.
+struct Replication {
   Index match{};  ///< Known to be on its disk.
   Duration since_contact{0};
   Duration round_trip{0};  ///< Smoothed, of heartbeats only: appends wait for the peer's disk.
   bool receiving_snapshot = false;
   std::uint64_t snapshot_bytes_sent = 0;
   std::uint64_t snapshot_bytes_total = 0;
-  std::optional<MemberHealth> health{};  ///< Absent: it is silent, or has not reported yet.
   bool snapshot_failed = false;  ///< It needs a snapshot, and the last attempt to send one failed.
-  /// Its connection broke, or it has not answered in this group for an election timeout.
-  bool is_silent = false;
+  /// The leader does not count on it: its connection broke, or it has not answered in this group
+  /// for an election timeout.
+  bool is_overdue = false;
+
+  /// Whether it has acknowledged entries to this leader. Until then `match` and `since_contact`
+  /// say nothing.
+  bool has_answered() const { return match != Index{}; }
 };
 
-/// The versions of a member, as it told this node. Both are absent while it is not connected.
-struct MemberVersion {
+/// The worst that a node knows of a member. Each value is worse than those before it.
+enum class MemberState : std::uint8_t {
+  unknown,  ///< It is connected, but has not told its health.
+  ok,
+  slow,          ///< See MemberHealth::is_slow.
+  storage_full,  ///< It has a Status::shortage.
+  restoring,
+  healing,
+  /// It is not connected, or has not answered for about three seconds. A follower notices the
+  /// latter only with GroupOptions::probe_members.
+  silent,
+};
+
+/// The name of the value, as in the source.
+const char* to_string(MemberState);
+
+/// A member, as this node knows it.
+struct MemberStatus {
   NodeId id{};
-  std::optional<ClusterVersion> newest{};    ///< What its program can run.
-  std::optional<ClusterVersion> accepted{};  ///< The same, limited by its hold_version.
-  bool is_silent = false;  ///< With probe_members: it has not answered three requests in a row.
+  MemberState state = MemberState::unknown;
   /// Of this node itself; of all members on the leader, and elsewhere with probe_members.
   std::optional<MemberHealth> health{};
+  /// What its program can run. Absent while it is not connected.
+  std::optional<ClusterVersion> newest{};
+  std::optional<ClusterVersion> accepted{};  ///< The same, limited by its hold_version.
+  std::optional<Replication> replication{};  ///< On the leader, for the other members.
 };
 
 /// The result of comparing the replicas' states at one index, as one node sees it.
@@ -148,13 +169,13 @@ struct Status {
   std::optional<Error> failure{};
   std::size_t pending_proposals = 0;  ///< And changes of the membership.
   std::size_t pending_reads = 0;
-  Duration since_leader_contact{0};   ///< On a follower.
-  std::vector<PeerStatus> peers{};    ///< On the leader.
+  Duration since_leader_contact{0};  ///< On a follower.
+  /// Those of `membership`, by ascending id.
+  std::vector<MemberStatus> members{};
   std::uint64_t receiving_bytes = 0;  ///< Of a snapshot on its way to this node.
   std::uint64_t receiving_bytes_total = 0;
   Counters counters{};
   ClusterVersion version{};  ///< The newest that this node knows to be committed.
-  std::vector<MemberVersion> member_versions{};  ///< Of all members, by ascending id.
   /// The members that keep the cluster below the newest version of this node, each with the reason:
   /// "node 2 runs version 1 (libraft 3); node 3 is not connected". Empty: there is none.
   std::string version_waits_for{};
@@ -174,15 +195,22 @@ struct Status {
   /// stays a learner until it reaches a majority of the voters". Empty: this node knows of no such
   /// wait. Only the leader and the learner itself know why a promotion waits.
   std::string change_waits_for{};
+  /// The end of `damage`'s text: what the healing does or waits for.
+  std::string healing_step{};
+  /// `waiting_for` is that a member adds this node, which asks no member for that.
+  bool waits_to_be_added = false;
 
-  /// The health of a member, from `member_versions`. Absent: this node does not know it.
-  std::optional<MemberHealth> health_of(NodeId member) const {
-    for (const MemberVersion& known : member_versions) {
-      if (known.id == member) return known.health;
+  /// The entry of `members`. For a node that is no member, an entry of which nothing is known.
+  MemberStatus member(NodeId node) const {
+    for (const MemberStatus& known : members) {
+      if (known.id == node) return known;
     }
-    return std::nullopt;
+    return {node};
   }
 };
+
+/// For a person: whether an election is under way or the majority is lost.
+std::string why_no_leader(const Status& status);
 
 /// The identity of a node, from its data directory.
 struct NodeIdentity {
@@ -204,6 +232,7 @@ struct TransportStatus {
     std::string last_error{};  ///< Why the last attempt or connection failed; empty: none has.
     /// The peer has connected, but this node cannot dial it, and so cannot fetch its snapshots.
     bool dial_fails = false;
+    bool is_of_other_cluster = false;  ///< The last handshake failed for that reason.
   };
   struct Certificate {
     std::int64_t expires_at = 0;  ///< In seconds of Unix time.
@@ -218,5 +247,15 @@ struct TransportStatus {
   /// With TLS: of this node's loaded certificate and its CAs, the one that expires first.
   std::optional<Certificate> certificate{};
 };
+
+/// The warning that follows a certificate's name, such as " expires in 9 days". Empty: it is valid
+/// for more than 30 days.
+inline std::string expiry_warning(std::int64_t seconds_left) {
+  constexpr std::int64_t day = std::int64_t{24} * 60 * 60;
+  if (seconds_left > 30 * day) return {};
+  if (seconds_left <= 0) return " has expired";
+  if (seconds_left < 2 * day) return " expires within two days";
+  return " expires in " + std::to_string(seconds_left / day) + " days";
+}
 
 }  // namespace raft

@@ -90,20 +90,20 @@ class TestCluster {
   /// Bootstraps the cluster, and returns once all nodes have applied the leader's whole log.
   /// `subject` needs only `machine` or `durable_machine` to be set.
   TestCluster(Subject subject, std::uint64_t seed, const TestOptions& options = {});
-  /// Ends the tasks and compares the nodes' state machines. Never throws after finish(). Otherwise
-  /// it throws in two cases:
-  /// - An invariant was violated, and no TestCluster function has thrown the violation yet. A throw
-  ///   from a Server call does not count, since the test may have caught it as an ordinary error.
-  /// - A task from spawn() has never run, because the test did not wait after spawning it.
+  /// Calls finish(), unless the test has called it, an exception is in flight, or a TestCluster
+  /// function has already thrown a violation. A throw from a Server call does not count, since the
+  /// test may have caught it as an ordinary error.
   ~TestCluster() noexcept(false);  // NOLINT(bugprone-exception-escape): it reports failures.
   TestCluster(const TestCluster&) = delete;
   TestCluster& operator=(const TestCluster&) = delete;
 
-  /// Runs the final checks. Ends the tasks and compares the nodes' state machines. Then loads a
-  /// running node's state into a fresh state machine, which must have the same digest. Throws any
-  /// invariant violation, even one that the test has already caught. Call this last in a test:
-  /// afterwards the test may only inspect the cluster. After an upgrade, it also applies commands
-  /// to a fresh machine, whose snapshot the earlier release must load.
+  /// Ends the test and runs the final checks; afterwards the test may only inspect the cluster.
+  /// - Each task from spawn() must have ended. Those of spawn_at_each_start() are ended now.
+  /// - The nodes' state machines must be equal.
+  /// - A fresh state machine that loads a running node's state must have the same digest.
+  /// - After an upgrade, the earlier release must load a snapshot of the new one.
+  ///
+  /// Throws any invariant violation, even one that the test has already caught.
   void finish();
 
   // --- looking ---
@@ -183,7 +183,7 @@ class TestCluster {
   /// Ends all random faults, and restarts the nodes that those faults crashed.
   void stop_faults();
 
-  // --- tasks ---
+  // --- tasks; one from spawn() that is still running at finish() fails the test ---
 
   /// Runs a function as a client task that is not tied to any node. Tasks run while the test waits.
   void spawn(Function function);

@@ -17,8 +17,8 @@ namespace raft::detail {
 template <class... Values>
 struct Completion {
   boost::asio::any_completion_handler<void(boost::system::error_code, Values...)> handler;
-  /// If not null, the library stores Error::detail here before the handler runs.
-  std::string* why = nullptr;
+  /// If not null, the library stores the whole error here before the handler runs.
+  Error* why = nullptr;
 };
 
 /// Combines an operation's error code and value into one Result, and calls `handler` with it.
@@ -32,20 +32,19 @@ struct ResultHandler {
     std::move(handler)(error ? Result<Value>(error_of(error)) : Result<Value>(std::move(value)));
   }
   Error error_of(boost::system::error_code error) {
-    return {static_cast<Errc>(error.value()), std::move(*why)};
+    return {static_cast<Errc>(error.value()), std::move(why->detail), why->cause};
   }
 
   Handler handler;
-  /// The error's text. It is on the heap, so that the library's pointer to it stays valid when the
-  /// handler is moved.
-  std::unique_ptr<std::string> why = std::make_unique<std::string>();
+  /// It is on the heap, so that the library's pointer to it stays valid when the handler is moved.
+  std::unique_ptr<Error> why = std::make_unique<Error>();
 };
 
-/// Finds a handler's buffer for the error text (ResultHandler::why), or null if it has none. The
+/// Finds a handler's buffer for the error (ResultHandler::why), or null if it has none. The
 /// lookup uses Asio's associators, so it also works if another adapter wraps the ResultHandler.
 template <class Handler, class Fallback, class = void>
 struct FindWhy {
-  using type = std::string*;
+  using type = Error*;
   static type get(const Handler&, const Fallback& = {}) noexcept { return nullptr; }
 };
 
@@ -59,7 +58,7 @@ inline constexpr bool is_result_handler<ResultHandler<Handler>> = true;
 
 template <class Handler, class Fallback>
 struct FindWhy<ResultHandler<Handler>, Fallback> {
-  using type = std::string*;
+  using type = Error*;
   static type get(const ResultHandler<Handler>& handler, const Fallback& = {}) noexcept {
     return handler.why.get();
   }
@@ -73,8 +72,8 @@ struct FindWhy<
     : boost::asio::associator<AssociatedWhy, Handler, Fallback> {};
 
 template <class Handler>
-std::string* why_of(const Handler& handler) {
-  return FindWhy<Handler, std::string*>::get(handler, nullptr);
+Error* why_of(const Handler& handler) {
+  return FindWhy<Handler, Error*>::get(handler, nullptr);
 }
 
 /// The completion token that as_result() returns. It has a constructor only to avoid a g++ 12

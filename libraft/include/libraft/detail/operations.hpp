@@ -6,6 +6,7 @@
 #include <boost/asio/async_result.hpp>
 #include <boost/asio/bind_cancellation_slot.hpp>
 #include <boost/asio/bind_executor.hpp>
+#include <boost/asio/deferred.hpp>
 #include <functional>
 #include <memory>
 #include <string>
@@ -38,10 +39,25 @@ auto initiate(std::remove_reference_t<Token>& token, Object* object,
   return boost::asio::async_initiate<Token, void(boost::system::error_code, Values...)>(
       Initiation(object,
                  [object, start](auto handler, Args... given) {
-                   std::string* const why = why_of(handler);
+                   Error* const why = why_of(handler);
                    (object->*start)({std::move(handler), why}, std::move(given)...);
                  }),
       token, std::move(args)...);
+}
+
+/// Whether `co_await` corrupts memory if its operand, of the type `Operation`, is a call with this
+/// argument. g++ 12 destroys a temporary lambda in that expression twice.
+template <class Argument, class Operation>
+constexpr bool is_destroyed_twice() {
+#if __GNUC__ == 12 && !defined(__clang__)
+  const bool is_awaitable = boost::asio::is_deferred<Operation>::value || requires(Operation of) {
+    of.await_resume();
+  };
+  return is_awaitable && !std::is_lvalue_reference_v<Argument> &&
+         !std::is_trivially_destructible_v<Argument>;
+#else
+  return false;
+#endif
 }
 
 }  // namespace detail
@@ -68,34 +84,40 @@ auto Group::async_read_barrier(ReadLevel level, Duration deadline, Token&& token
 }
 
 template <class Function, class Token>
-auto Group::async_read(ReadLevel level, Duration deadline, Function function, Token&& token) {
-  using Value = detail::ReadResult<Function>;
+auto Group::async_read(ReadLevel level, Duration deadline, Function&& function, Token&& token) {
+  using Read = std::decay_t<Function>;
+  using Value = detail::ReadResult<Read>;
   static_assert(!std::is_void_v<Value>, "return what was read");
-  return boost::asio::async_initiate<Token, void(boost::system::error_code, Value)>(
-      detail::Initiation(
-          this,
-          [this](auto handler, ReadLevel at, Duration until, Function read) {
-            auto value = std::make_shared<Value>();
-            auto executor = boost::asio::get_associated_executor(handler, default_executor());
-            auto slot = boost::asio::get_associated_cancellation_slot(handler);
-            std::string* const why = detail::why_of(handler);
-            auto done = [value,
-                         handler = std::move(handler)](boost::system::error_code error) mutable {
-              std::move(handler)(error, error ? Value() : std::move(*value));
-            };
-            start_read({boost::asio::bind_cancellation_slot(
-                            slot, boost::asio::bind_executor(executor, std::move(done))),
-                        why},
-                       at, until, [value, read = std::move(read)](Index applied) mutable {
-                         *value = detail::call_read(read, applied);
-                       });
-          }),
-      token, level, deadline, std::move(function));
+  const auto start = [this](auto handler, ReadLevel at, Duration until, Read read) {
+    auto value = std::make_shared<Value>();
+    auto executor = boost::asio::get_associated_executor(handler, default_executor());
+    auto slot = boost::asio::get_associated_cancellation_slot(handler);
+    Error* const why = detail::why_of(handler);
+    auto done = [value, handler = std::move(handler)](boost::system::error_code error) mutable {
+      std::move(handler)(error, error ? Value() : std::move(*value));
+    };
+    start_read({boost::asio::bind_cancellation_slot(
+                    slot, boost::asio::bind_executor(executor, std::move(done))),
+                why},
+               at, until, [value, read = std::move(read)](Index applied) mutable {
+                 *value = detail::call_read(read, applied);
+               });
+  };
+  const auto initiate = [&] {
+    return boost::asio::async_initiate<Token, void(boost::system::error_code, Value)>(
+        detail::Initiation(this, start), token, level, deadline,
+        Read(std::forward<Function>(function)));
+  };
+  static_assert(!detail::is_destroyed_twice<Function, decltype(initiate())>(),
+                "g++ 12 would destroy this lambda twice: store it in a variable before co_await, "
+                "and pass that without std::move");
+  return initiate();
 }
 
 template <class Function, class Token>
-auto Group::async_read(ReadLevel level, Function function, Token&& token) {
-  return async_read(level, Duration{0}, std::move(function), std::forward<Token>(token));
+auto Group::async_read(ReadLevel level, Function&& function, Token&& token) {
+  return async_read(level, Duration{0}, std::forward<Function>(function),
+                    std::forward<Token>(token));
 }
 
 template <class Token>
