@@ -34,7 +34,7 @@ Core::Core(const Options& options, Recovered recovered, Instant now)
       hard_(recovered.log.hard_state),
       log_(recovered.log),
       timeout_min_(options.timing.election_timeout),
-      applies_(recovered.applied, options.limits.apply_bytes_max) {
+      applies_(recovered.applied, options.tuning.apply_bytes_max) {
   RAFT_ASSERT(!options.lease_reads || options.check_quorum, "lease reads need check-quorum");
   RAFT_ASSERT(applied_index() >= log_.base().last.index && applied_index() <= log_.last_index());
   // All that was applied was committed, even if the commit index did not reach the disk.

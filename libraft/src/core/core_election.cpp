@@ -221,7 +221,7 @@ void Core::become_leader() {
   leader_ = options_.id;
   leader_lost_ = false;
   timeout_min_ = options_.timing.election_timeout;
-  Leader leader(options_.limits);
+  Leader leader(options_.tuning);
   start_clock(leader, campaigning()->estimates);
   leader.term_start = log_.last_index().next();
   role_ = std::move(leader);

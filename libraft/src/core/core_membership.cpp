@@ -2,6 +2,7 @@
 #include <algorithm>
 
 #include "core/core.hpp"
+#include "core/describe.hpp"
 #include "core/membership_change.hpp"
 #include "core/quorum.hpp"
 #include "util/assert.hpp"
@@ -26,7 +27,7 @@ Result<EntryId> Core::change_membership(const MembershipChange& change, Instant 
     return Error{Errc::transferring,
                  "the leader is new and has not committed an entry of its term yet"};
   }
-  if (!change_is_possible()) return change_under_way();
+  if (!change_is_possible()) return change_under_way(change_waits_for());
   const LoggedMembership current = membership();
   if (change.expected_index && *change.expected_index != current.index) {
     return Error{Errc::conflict, "the membership in force was set at " + to_string(current.index)};
@@ -38,7 +39,7 @@ Result<EntryId> Core::change_membership(const MembershipChange& change, Instant 
     return EntryId{log_.term_at(current.index).value_or(log_.base().last.term), current.index};
   }
   if (!change.force) {
-    if (auto refusal = objection_to_change(*next)) return *std::move(refusal);
+    if (const auto objection = objection_to_change(*next)) return refusal_for(*objection);
   }
   leader->is_change_forced = change.force;
   return append_membership(*std::move(next));
@@ -62,29 +63,17 @@ bool Core::change_is_possible() const {
   return membership().index <= hard_.commit && !membership().membership->is_joint();
 }
 
-Error Core::change_under_way() const {
-  const std::string why = why_joint_stays();
-  return {Errc::conflict,
-          "another membership change is under way" + (why.empty() ? "" : ": " + why)};
-}
-
-// A follower infers the wait: otherwise the entry that ends a joint membership follows its commit
-// at once.
-std::string Core::why_joint_stays() const {
+ChangeWait Core::change_waits_for() const {
   const Membership& current = *membership().membership;
-  if (!current.is_joint() || membership().index > hard_.commit || !leader_at_hand()) return {};
-  const std::vector<NodeId> voters = current.voters();
-  if (is_leader() ? !waits_for_successor() : std::ranges::count(voters, leader_) > 0) return {};
-  std::string list;
-  for (const NodeId id : voters) list += (list.empty() ? "" : ", ") + to_string(id);
-  return "node " + to_string(leader_) + " keeps its vote until one of the new voters (" + list +
-         ") reaches a majority of both the old and the new voters";
-}
-
-std::string Core::change_waits_for() const {
-  if (!change_is_possible()) return why_joint_stays();
-  const Membership& current = *membership().membership;
-  std::string text;
+  if (!change_is_possible()) {
+    if (!current.is_joint() || membership().index > hard_.commit || !leader_at_hand()) return {};
+    // A follower infers the wait: otherwise the entry that ends a joint membership follows its
+    // commit at once.
+    std::vector<NodeId> voters = current.voters();
+    if (is_leader() ? !waits_for_successor() : std::ranges::count(voters, leader_) > 0) return {};
+    return {leader_, std::move(voters)};
+  }
+  ChangeWait wait;
   const auto declines = [&](NodeId id) {
     if (id == options_.id) return health().declines();
     if (!is_leader()) return false;
@@ -94,10 +83,9 @@ std::string Core::change_waits_for() const {
   for (const Member& member : current.members) {
     if (member.role != Role::learner || !member.promote || !declines(member.id)) continue;
     if (!one_more_enlarges_majority(current.voters().size())) break;
-    text += (text.empty() ? "node " : "; node ") + to_string(member.id) +
-            " stays a learner until it reaches a majority of the voters";
+    wait.learners.push_back(member.id);
   }
-  return text;
+  return wait;
 }
 
 EntryId Core::append_membership(Membership next) {
@@ -132,7 +120,7 @@ void Core::membership_in_force_changed() {
 
 Progress& Core::add_peer(NodeId id) {
   Leader& leader = *leading();
-  Inflight inflight(options_.limits.inflight_bytes_max, options_.limits.inflight_appends_max,
+  Inflight inflight(options_.tuning.inflight_bytes_max, options_.tuning.inflight_appends_max,
                     options_.timing.election_timeout / 4);
   return leader.peers
       .insert_or_assign(
@@ -228,8 +216,7 @@ void Core::promote_learners() {
     const auto peer = leader->peers.find(member.id);
     if (peer == leader->peers.end() || !peer->second.catch_up) continue;
     const bool can_write = !peer->second.is_silent(now_, options_.timing.election_timeout) &&
-                           why_stateless(member.id) == nullptr &&
-                           why_cannot_write(member.id, Space::needed) == nullptr;
+                           !why_stateless(member.id) && !why_cannot_write(member.id, Space::needed);
     if (!peer->second.catch_up->caught_up || !can_write) continue;
     if (!may_lack_majority(peer->second.health)) {
       change.promote.push_back(member.id);

@@ -60,7 +60,7 @@ bool Core::majority_needs(NodeId lagging) const {
   const auto stops_writes = [&](Space space) {
     const auto can_write = [&](NodeId id) {
       const bool follows = answers(id) && peers.at(id).state == Progress::State::replicate;
-      return (id == options_.id || follows) && why_cannot_write(id, space) == nullptr;
+      return (id == options_.id || follows) && !why_cannot_write(id, space);
     };
     return !has_quorum(members, can_write) && has_quorum(members, [&](NodeId id) {
       return can_write(id) || (answers(id) && peers.at(id).next <= log_.base().last.index);

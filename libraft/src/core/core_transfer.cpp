@@ -2,6 +2,7 @@
 #include <algorithm>
 
 #include "core/core.hpp"
+#include "core/describe.hpp"
 
 namespace raft::core {
 
@@ -25,7 +26,7 @@ Result<NodeId> Core::transfer_leadership(NodeId target, Instant now) {
   }
   if (leader->transfer && leader->transfer->target == target) return target;
   if (const auto objection = objection_to(target, outlook()); objection && is_named) {
-    return *objection;
+    return refusal_for({*objection, {}, target});
   }
   note(NoteKind::transfer_started, target);
   leader->transfer = Transfer{target, now_ + options_.timing.election_timeout};

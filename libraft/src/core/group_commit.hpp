@@ -16,7 +16,7 @@ namespace raft::core {
 /// the disks several are, one behind the other.
 class GroupCommit {
  public:
-  /// `bytes_max`: see Limits::gathered_bytes_max.
+  /// `bytes_max`: see Tuning::gathered_bytes_max.
   explicit GroupCommit(std::size_t bytes_max) : bytes_max_(bytes_max) {}
 
   void appended(std::size_t bytes) { waiting_bytes_ += bytes; }

@@ -59,7 +59,7 @@ Violation check_peers(const Core& core) {
   for (const auto& [id, peer] : leader->peers) {
     if (peer.match >= peer.next) return violated("T1", "match is not below next");
     if (peer.match > core.log().last_index()) return violated("T1", "match is above the log");
-    if (peer.inflight.appends() > core.options().limits.inflight_appends_max) {
+    if (peer.inflight.appends() > core.options().tuning.inflight_appends_max) {
       return violated("T3", "too many appends in flight");
     }
     const bool is_answered = peer.next == peer.match.next();

@@ -1,5 +1,5 @@
 // Carries the log's clock across elections. See
-// docs/internals/decisions/0044-the-clock-runs-through-outages.md.
+// docs/internals/decisions/0044-the-logs-clock-runs-through-outages.md.
 #pragma once
 
 #include <chrono>

@@ -163,19 +163,14 @@ NodeId best_successor(const Outlook& outlook) {
   return best_of(outlook, [](const Progress&) { return true; });
 }
 
-std::optional<Error> objection_to(NodeId target, const Outlook& outlook) {
+std::optional<Objection::Kind> objection_to(NodeId target, const Outlook& outlook) {
   const Progress& peer = outlook.peers.at(target);
-  const std::string node = "node " + to_string(target);
-  if (is_silent(peer, outlook)) return Error{Errc::timed_out, node + " does not answer"};
-  if (!peer.health.has_machine()) {
-    return Error{Errc::conflict, node + " cannot serve until its state is restored"};
-  }
-  if (peer.health.declines()) {
-    return Error{Errc::conflict, node + " is stopping, or reaches no majority"};
-  }
+  if (is_silent(peer, outlook)) return Objection::Kind::target_silent;
+  if (!peer.health.has_machine()) return Objection::Kind::target_stateless;
+  if (peer.health.declines()) return Objection::Kind::target_declines;
   if (outlook.own.can_lead() &&
       is_much_slower(lag_of(peer.health), lag_of(outlook.own), outlook.election_timeout)) {
-    return Error{Errc::conflict, node + " is much slower than the leader"};
+    return Objection::Kind::target_slow;
   }
   return std::nullopt;
 }

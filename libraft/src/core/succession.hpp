@@ -7,10 +7,10 @@
 #include <optional>
 #include <span>
 
-#include <libraft/error.hpp>
 #include <libraft/membership.hpp>
 #include "core/progress.hpp"
 #include "core/ready.hpp"
+#include "core/reasons.hpp"
 
 namespace raft::core {
 
@@ -39,7 +39,7 @@ struct Outlook {
 /// Returns the best voter to take over leadership, or 0 if none is responsive and able to lead.
 NodeId best_successor(const Outlook& outlook);
 /// Returns why leadership must not be transferred to `target`, or nullopt if it may be.
-std::optional<Error> objection_to(NodeId target, const Outlook& outlook);
+std::optional<Objection::Kind> objection_to(NodeId target, const Outlook& outlook);
 
 /// Makes an unhealthy leader transfer leadership to a healthier node. A leader with a bad disk or
 /// state machine still sends heartbeats, so its followers would never replace it (hashicorp/raft

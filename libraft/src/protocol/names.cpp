@@ -1,7 +1,6 @@
 // What the enumerations and alternatives are called in logs, scripts and traces.
 #include <variant>
 
-#include <libraft/detail/phrases.hpp>
 #include <libraft/status.hpp>
 #include "protocol/hello.hpp"
 #include "protocol/message.hpp"
@@ -104,7 +103,7 @@ const char* to_string(Refusal reason) {
     case Refusal::version:
       return "version";
     case Refusal::wrong_cluster:
-      return detail::phrase::wrong_cluster;
+      return "wrong cluster";
     case Refusal::wrong_node:
       return "wrong node";
     case Refusal::id_taken:
@@ -119,6 +118,39 @@ const char* to_string(Refusal reason) {
       return "too many";
   }
   return "unknown";
+}
+
+const char* to_string(MemberState state) {
+  switch (state) {
+    case MemberState::unknown:
+      break;
+    case MemberState::ok:
+      return "ok";
+    case MemberState::slow:
+      return "slow";
+    case MemberState::storage_full:
+      return "storage_full";
+    case MemberState::restoring:
+      return "restoring";
+    case MemberState::healing:
+      return "healing";
+    case MemberState::silent:
+      return "silent";
+  }
+  return "unknown";
+}
+
+std::string why_no_leader(const Status& status) {
+  if (status.leader) return "node " + to_string(status.leader) + " leads, but cannot be asked";
+  if (status.voters_needed == 0) return "this node has not joined a cluster yet";
+  const std::string reached = std::to_string(status.voters_reached);
+  const std::string needed = std::to_string(status.voters_needed);
+  if (status.voters_reached < status.voters_needed) {
+    return "the majority is lost: a leader needs " + needed + " voters, and this node reaches " +
+           reached;
+  }
+  return "an election is under way; " + reached + " voters are reached and " + needed +
+         " are needed";
 }
 
 }  // namespace raft

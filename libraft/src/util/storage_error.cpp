@@ -29,7 +29,8 @@ Error storage_error(std::string detail) {
     if (!names(detail, error_number)) continue;
     // The text for the whole system begins like the one for this process.
     if (error_number == EMFILE && !names(detail, ENFILE)) detail += descriptor_limit();
-    return {Errc::storage_full, std::move(detail)};
+    const bool lacks_space = error_number == ENOSPC || error_number == EDQUOT;
+    return {Errc::storage_full, std::move(detail), lacks_space ? Cause::no_space : Cause::none};
   }
   return {Errc::storage_failed, std::move(detail)};
 }
