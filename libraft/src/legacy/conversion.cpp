@@ -15,14 +15,13 @@
 #include <vector>
 
 #include <libraft/bytes.hpp>
-#include <libraft/detail/phrases.hpp>
 #include "legacy/folder_switch.hpp"
 #include "legacy/old_log.hpp"
 #include "storage/boot_mark.hpp"
-#include "storage/directory_lock.hpp"
 #include "storage/keys.hpp"
 #include "storage/log_store.hpp"
-#include "storage/posix_files.hpp"
+#include "storage/rocks/directory_lock.hpp"
+#include "storage/rocks/posix_files.hpp"
 #include "storage/snapshot_files.hpp"
 
 namespace raft::legacy {
@@ -32,7 +31,8 @@ constexpr std::size_t batch_bytes = std::size_t{4} << 20;
 constexpr std::size_t snapshot_start_bytes = 16;
 
 Error within(const std::string& place, const Error& error) {
-  return {error.code, place + ": " + (error.detail.empty() ? message(error.code) : error.detail)};
+  return {error.code, place + ": " + (error.detail.empty() ? message(error.code) : error.detail),
+          error.cause};
 }
 
 bool has_path(const std::string& path) {
@@ -82,9 +82,10 @@ class Conversion {
         converter_(converter) {}
 
   Result<void> build(storage::RocksOptions options) {
-    const Result<std::string> log_folder = make_work_folder(options.folder);
+    const Result<std::string> log_folder = make_work_folder(directory_ + "/log");
     if (!log_folder) return log_folder.error();
     options.folder = *log_folder;
+    options.opened.reset();
     auto log = storage::RocksEngine::open(options);
     if (!log) return log.error();
     new_log_ = *std::move(log);
@@ -298,25 +299,18 @@ Result<void> convert(MetaRecord& record, const Converter& converter) {
 Result<void> read_database(
     const std::string& folder,
     const std::function<Result<void>(BytesView key, BytesView value)>& visit) {
-  // Replace "log database" with "database" in error messages, because the engine is used here to
-  // read a state machine's store.
-  const auto of_store = [](Error error) {
-    constexpr std::string_view log = detail::phrase::log_database;
-    const std::size_t at = error.detail.find(log);
-    if (at != std::string::npos) error.detail.replace(at, log.size(), "database ");
-    return error;
-  };
   storage::RocksOptions options;
   options.folder = folder;
   options.read_only = true;
+  options.name = "database";
   const auto database = storage::RocksEngine::open(options);
-  if (!database) return of_store(database.error());
+  if (!database) return database.error();
   Result<void> visited;
   const auto scanned = (*database)->scan({"", "\xff", ""}, [&](BytesView key, BytesView value) {
     visited = visit(key, value);
     return visited.has_value();
   });
-  return scanned ? visited : of_store(scanned.error());
+  return scanned ? visited : scanned.error();
 }
 
 }  // namespace raft::legacy

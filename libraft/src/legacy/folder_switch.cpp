@@ -5,9 +5,9 @@
 #include <system_error>
 #include <vector>
 
-#include <libraft/detail/ignored_files.hpp>
 #include "storage/posix.hpp"
-#include "storage/posix_files.hpp"
+#include "storage/rocks/posix_files.hpp"
+#include "util/ignored_files.hpp"
 
 namespace raft::legacy {
 namespace {
@@ -72,7 +72,7 @@ Result<void> move_durably(const std::vector<fs::path>& paths, const fs::path& fo
 bool is_replaced(const fs::path& path) {
   const std::string name = path.filename();
   if (path.parent_path().filename() == "snapshots") return name.starts_with("snapshot-");
-  return name != building_name && name != decided_name && !detail::is_ignored_file(name);
+  return name != building_name && name != decided_name && !util::is_ignored_file(name);
 }
 
 Result<void> remove_old_files(const fs::path& folder) {

@@ -2,14 +2,16 @@
 // record := key_length:u16 value_length:u32 key value
 // end    := 0:u16 records:u64
 //
-// Records are in ascending order of their keys, which are never empty. The end is told so that a
-// stream that was cut off is not taken for a smaller one. Checksums are those of snapshot files.
+// Records are in ascending order of their keys, so only the first key can be empty. Its record
+// begins like the end, but more than eight bytes follow the key's length. The end is told so that
+// a stream that was cut off is not taken for a smaller one. Checksums are those of snapshot files.
 #include <cstdint>
 #include <string>
 #include <utility>
 
 #include <libraft/bytes.hpp>
 #include <libraft/ordered_map.hpp>
+#include "map/btree/limits.hpp"
 
 namespace raft {
 namespace {
@@ -65,7 +67,12 @@ class SnapshotStream final : public SnapshotReader {
   Result<void> fill() {
     buffer_.clear();
     given_ = 0;
-    const auto more = view_->next([this](BytesView key, BytesView value) {
+    Result<void> encoded;
+    const auto more = view_->next([&](BytesView key, BytesView value) {
+      if (!btree::is_storable(key, value)) {
+        encoded = btree::too_large(key, value);
+        return false;
+      }
       util::Writer out(buffer_);
       out.u16(static_cast<std::uint16_t>(key.size()));
       out.u32(static_cast<std::uint32_t>(value.size()));
@@ -74,6 +81,7 @@ class SnapshotStream final : public SnapshotReader {
       return buffer_.size() < slice_bytes;
     });
     if (!more) return more.error();
+    if (!encoded) return encoded;
     if (!*more) {
       if (auto checked = count_.check(); !checked) {
         view_->report_damage(checked.error());
@@ -116,7 +124,10 @@ class Portions {
   std::uint16_t u16() { return util::Reader(take(2)).u16(); }
   std::uint32_t u32() { return util::Reader(take(4)).u32(); }
   std::uint64_t u64() { return util::Reader(take(8)).u64(); }
-  bool is_at_end() { return taken_ == buffer_.size() && !refill(); }
+  bool has_more_than(std::size_t size) {
+    while (!failure && buffer_.size() - taken_ <= size && refill()) continue;
+    return !failure && buffer_.size() - taken_ > size;
+  }
 
   std::optional<Error> failure;
 
@@ -142,18 +153,22 @@ Result<void> load(SnapshotReader& source, OrderedMap::Replacement& target, Recor
     return unfit_snapshot("not a snapshot of an ordered map");
   }
   Bytes last_key;
-  while (const auto key_length = in.u16()) {
+  for (bool is_first = true;; is_first = false) {
+    const auto key_length = in.u16();
+    if (key_length == 0 && !(is_first && in.has_more_than(sizeof(std::uint64_t)))) break;
     const auto value_length = in.u32();
     const BytesView record = in.take(std::size_t{key_length} + value_length);
     if (in.failure) return *in.failure;
     const BytesView key = record.substr(0, key_length);
-    if (key <= last_key) return unfit_snapshot("the keys of the snapshot are out of order");
+    if (!is_first && key <= last_key) {
+      return unfit_snapshot("the keys of the snapshot are out of order");
+    }
     if (auto added = target.add(key, record.substr(key_length)); !added) return added;
     last_key = key;
     count.add(key, record.substr(key_length));
   }
   const auto expected = in.u64();
-  const bool is_at_end = in.is_at_end();
+  const bool is_at_end = !in.has_more_than(0);
   if (in.failure) return *in.failure;
   if (expected != count.records()) return unfit_snapshot("records are missing from the snapshot");
   if (!is_at_end) return unfit_snapshot("the snapshot goes on behind its end");

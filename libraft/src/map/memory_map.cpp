@@ -1,12 +1,14 @@
 // The ordered map in memory: the public interface over the B+ tree of btree/.
 #include <cstddef>
+#include <functional>
 #include <memory>
 #include <optional>
 
 #include <libraft/ordered_map.hpp>
-#include "storage/btree/builder.hpp"
-#include "storage/btree/reading.hpp"
-#include "storage/btree/tree.hpp"
+#include "map/btree/builder.hpp"
+#include "map/btree/limits.hpp"
+#include "map/btree/reading.hpp"
+#include "map/btree/tree.hpp"
 #include "util/mutex.hpp"
 
 namespace raft {
@@ -22,21 +24,28 @@ std::optional<Bytes> end_of_prefix(BytesView prefix) {
 }
 
 void visit_range(const btree::Page& root, const OrderedMap::Range& range,
-                 const OrderedMap::Visitor& visit) {
-  if (!range.before.empty()) {
-    const std::optional<BytesView> value = btree::lookup(root, range.before);
-    if (value && !visit(range.before, *value)) return;
+                 const OrderedMap::Visitor& visit, const OrderedMap::Skip& skip) {
+  if (range.before) {
+    const std::optional<BytesView> value = btree::lookup(root, *range.before);
+    if (value && !visit(*range.before, *value)) return;
   }
-  const OrderedMap::Visitor within_prefix = [&](BytesView key, BytesView value) {
-    return key.starts_with(range.prefix) && visit(key, value);
+  bool is_stopped = false;  // By the visitor, and not by the end of the range.
+  const auto visit_within_prefix = [&](BytesView key, BytesView value) {
+    if (!key.starts_with(range.prefix)) return false;
+    is_stopped = !visit(key, value);
+    return !is_stopped;
   };
-  if (range.descending) {
-    const auto end = range.after ? Bytes(*range.after) : end_of_prefix(range.prefix);
-    btree::descend(root, end, within_prefix);
-  } else {
-    const Bytes begin = range.after ? Bytes(*range.after) + '\0' : Bytes(range.prefix);
-    btree::ascend(root, begin, within_prefix);
-  }
+  const OrderedMap::Visitor within_prefix = std::cref(visit_within_prefix);  // No allocation.
+  std::optional<BytesView> after = range.after;
+  do {
+    is_stopped = false;
+    if (range.descending) {
+      btree::descend(root, after ? Bytes(*after) : end_of_prefix(range.prefix), within_prefix);
+    } else {
+      btree::ascend(root, after ? Bytes(*after) + '\0' : Bytes(range.prefix), within_prefix);
+    }
+    after = is_stopped && skip ? skip() : std::nullopt;
+  } while (after);
 }
 
 // The view of a map whose content is discarded. An empty view would pass for a valid snapshot.
@@ -54,16 +63,19 @@ class MemoryMap final : public OrderedMap {
 
   void expect(std::span<const Bytes> keys) override { btree::prefetch(*tree_.root(), keys); }
   std::optional<BytesView> find(BytesView key) override { return tree_.find(key); }
-  void select(BytesView key) override { tree_.find(key); }
-  void put(BytesView value) override { tree_.put(value); }
-  void erase() override { tree_.erase(); }
+  Result<void> put(BytesView key, BytesView value) override {
+    if (!btree::is_storable(key, value)) return btree::too_large(key, value);
+    tree_.put(key, value);
+    return {};
+  }
+  void erase(BytesView key) override { tree_.erase(key); }
 
   // walk(), get() and scan() hold a reference to the root page, because `visit` may write to the
   // map. While the root is shared, a write copies pages instead of changing those being read.
 
   void walk(const Range& range, const Visitor& visit) override {
     const Reader reader(*this);
-    if (reader.root()) visit_range(*reader.root(), range, visit);
+    if (reader.root()) visit_range(*reader.root(), range, visit, {});
   }
 
   Result<void> get(std::span<const Bytes> keys, const Visitor& visit) const override {
@@ -77,10 +89,11 @@ class MemoryMap final : public OrderedMap {
     return {};
   }
 
-  Result<void> scan(const Range& range, const Visitor& visit) const override {
+  Result<void> skip_scan(const Range& range, const Visitor& visit,
+                         const Skip& skip) const override {
     const Reader reader(*this);
     if (!reader.root()) return Errc::busy;
-    visit_range(*reader.root(), range, visit);
+    visit_range(*reader.root(), range, visit, skip);
     return {};
   }
 
@@ -127,6 +140,7 @@ class MemoryMap final : public OrderedMap {
     explicit NewTree(MemoryMap& map) : map_(map) {}
 
     Result<void> add(BytesView key, BytesView value) override {
+      if (!btree::is_storable(key, value)) return btree::too_large(key, value);
       builder_.add(key, value);
       return {};
     }

@@ -1,23 +1,24 @@
-# The schema knows only KvEngine and FileSystem; file_snapshot serves simulated machines too. What links RocksDB and threads is apart.
+# Two libraries hold this folder and ../map. The first knows neither RocksDB nor threads, so the
+# simulator links it too. The second has the real disk.
 raft_layer(storage TOGETHER
   SOURCES
     boot_mark.cpp
-    btree/builder.cpp
-    btree/page.cpp
-    btree/reading.cpp
-    btree/rebuild.cpp
-    btree/tree.cpp
     file_snapshot.cpp
     identity.cpp
     keys.cpp
     log_records.cpp
     log_store.cpp
-    map_snapshot.cpp
-    memory_map.cpp
     posix.cpp
     record.cpp
     snapshot_files.cpp
     snapshot_format.cpp
+    ../map/map_snapshot.cpp
+    ../map/memory_map.cpp
+    ../map/btree/builder.cpp
+    ../map/btree/page.cpp
+    ../map/btree/reading.cpp
+    ../map/btree/rebuild.cpp
+    ../map/btree/tree.cpp
   USES raft_protocol raft_util)
 # Each describes a format of its own, with the same names as the others.
 set_source_files_properties(file_snapshot.cpp identity.cpp posix.cpp snapshot_format.cpp
@@ -25,25 +26,27 @@ set_source_files_properties(file_snapshot.cpp identity.cpp posix.cpp snapshot_fo
 
 raft_layer(rocks TOGETHER
   SOURCES
-    compaction/pool.cpp
-    compaction/rocks_splitter.cpp
-    directory_lock.cpp
-    disk_map.cpp
     disk_space.cpp
-    manifest/summary.cpp
-    map_database.cpp
-    map_folder.cpp
-    posix_files.cpp
-    rocks_common.cpp
-    rocks_engine.cpp
-    rocks_iterator.cpp
-    storage_thread.cpp
-    synced_ends.cpp
-    wal_files.cpp
-    wal_tail.cpp
+    rocks/compaction_pool.cpp
+    rocks/directory_lock.cpp
+    rocks/manifest_summary.cpp
+    rocks/open_folder.cpp
+    rocks/posix_files.cpp
+    rocks/rocks_common.cpp
+    rocks/rocks_engine.cpp
+    rocks/rocks_iterator.cpp
+    rocks/storage_thread.cpp
+    rocks/synced_ends.cpp
+    rocks/wal_files.cpp
+    rocks/wal_tail.cpp
+    ../map/rocks/disk_map.cpp
+    ../map/rocks/map_database.cpp
+    ../map/rocks/map_folder.cpp
+    ../map/rocks/rocks_splitter.cpp
+    ../map/rocks/rocks_tables.cpp
   USES raft_storage raft_util libraft::rocksdb Threads::Threads)
 # g++ takes a file that is read with others for a header, whose classes must not keep local types.
-set_source_files_properties(manifest/summary.cpp rocks_engine.cpp
+set_source_files_properties(rocks/manifest_summary.cpp rocks/rocks_engine.cpp
   PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 
 # Sets `variable` to whether the target, or a library that it links, is an alias or is made by this

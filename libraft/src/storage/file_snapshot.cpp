@@ -235,7 +235,7 @@ Error malformed(const std::string& why) {
 
 Result<void> sync_open(const FileDescriptor& file, const fs::path& path) {
   if (::fsync(file.get()) == 0) return {};
-  return Error{Errc::storage_failed, posix_error(errno, "sync", path).detail};
+  return storage::sync_error(errno, path);
 }
 
 Result<void> sync_path(const fs::path& path) {
@@ -409,7 +409,7 @@ Result<void> replace_path(const std::string& from, const std::string& to) {
   // target is already replaced, and other error codes could suggest that it is unchanged.
   if (const auto synced = sync_path(target->has_parent_path() ? target->parent_path() : ".");
       !synced) {
-    return Error{Errc::storage_failed, synced.error().detail};
+    return Error{Errc::storage_failed, synced.error().detail, synced.error().cause};
   }
   if (!is_renamed) static_cast<void>(remove_path(*source));
   return {};

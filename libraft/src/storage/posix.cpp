@@ -27,7 +27,7 @@ Result<void> sync_directory(const std::string& path) {
   const FileDescriptor folder(::open(path.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
   if (!folder) return posix_error(errno, "open", path);
   if (::fsync(folder.get()) != 0) {
-    return Error{Errc::storage_failed, posix_error(errno, "sync", path).detail};
+    return sync_error(errno, path);
   }
   return {};
 }
@@ -41,6 +41,12 @@ FileDescriptor::~FileDescriptor() {
 Error posix_error(int error_number, std::string_view doing, const std::string& path) {
   return storage_error("cannot " + std::string(doing) + " " + path + ": " +
                        std::generic_category().message(error_number));
+}
+
+Error sync_error(int error_number, const std::string& path) {
+  Error error = posix_error(error_number, "sync", path);
+  error.code = Errc::storage_failed;
+  return error;
 }
 
 std::string absolute_path(const std::string& path) {

@@ -34,6 +34,9 @@ class FileDescriptor {
 
 /// "cannot open data/LOCK: Permission denied", as storage_error().
 Error posix_error(int error_number, std::string_view doing, const std::string& path);
+/// After a failed sync the kernel marks the pages clean, so the next one may succeed although data
+/// was lost. So the error is always storage_failed, also if its number says "no space".
+Error sync_error(int error_number, const std::string& path);
 
 /// A path that leads to the same place after the process has changed its directory. A path stays as
 /// it is if it is empty, or if the process may not enter the folders above its directory.

@@ -12,7 +12,8 @@
 // ending   := ".snap"                                            complete
 //           | ".snap.tmp"                                        being written from the machine
 //           | "." BYTES "-" CRC ".tmp"                           being received (20 and 10 digits)
-// mark     := "state-" GROUP (".copy" | ".split" | ".differs" | ".retired" | ".replaced")
+// mark     := "state-" GROUP (".copy" | ".split" | ".differs" | ".retired" | ".replaced"
+//                             | ".recovered")
 #include "storage/snapshot_format.hpp"
 
 #include <algorithm>
@@ -218,7 +219,8 @@ std::string snapshot_name(GroupId group, EntryId last) {
 }
 
 std::string mark_name(GroupId group, StateMark mark) {
-  constexpr const char* endings[] = {".copy", ".split", ".differs", ".retired", ".replaced"};
+  constexpr const char* endings[] = {".copy",    ".split",    ".differs",
+                                     ".retired", ".replaced", ".recovered"};
   const std::string number = std::to_string(group.value);
   return "state-" + std::string(number_digits - number.size(), '0') + number +
          endings[static_cast<std::size_t>(mark)];

@@ -42,14 +42,16 @@ std::string received_name(GroupId group, const SnapshotInfo& info);
 
 /// What is known about a replica's state. Each is an empty file beside the snapshots.
 enum class StateMark : std::uint8_t {
-  copy,      ///< It came from a peer, and no comparison has confirmed it.
-  split,     ///< Replicas differ, and it is open which is right.
-  differs,   ///< It is wrong.
-  retired,   ///< Another group was founded on it.
-  replaced,  ///< It has made way for a snapshot, in the present split or while it differs.
+  copy,       ///< It came from a peer, and no comparison has confirmed it.
+  split,      ///< Replicas differ, and it is open which is right.
+  differs,    ///< It is wrong.
+  retired,    ///< Another group was founded on it.
+  replaced,   ///< It has made way for a snapshot, in the present split or while it differs.
+  recovered,  ///< A new cluster continues it, and has yet to skip the indexes of the lost nodes.
 };
-inline constexpr StateMark state_marks[] = {StateMark::copy, StateMark::split, StateMark::differs,
-                                            StateMark::retired, StateMark::replaced};
+inline constexpr StateMark state_marks[] = {StateMark::copy,     StateMark::split,
+                                            StateMark::differs,  StateMark::retired,
+                                            StateMark::replaced, StateMark::recovered};
 std::string mark_name(GroupId group, StateMark mark);
 /// Absent: not the name of a mark.
 std::optional<GroupId> group_of_mark(const std::string& name);

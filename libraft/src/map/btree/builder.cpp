@@ -1,6 +1,9 @@
-#include "storage/btree/builder.hpp"
+#include "map/btree/builder.hpp"
 
 #include <utility>
+
+#include "map/btree/limits.hpp"
+#include "util/assert.hpp"
 
 namespace raft::btree {
 
@@ -11,8 +14,7 @@ void Builder::add(BytesView key, BytesView value) {
   if (is_ascending_ && (is_first || key > previous)) return collect(key, value);
   append_leaf();
   is_ascending_ = false;
-  tree_.find(key);
-  tree_.put(value);
+  tree_.put(key, value);
 }
 
 Tree& Builder::finish() {
@@ -21,7 +23,7 @@ Tree& Builder::finish() {
 }
 
 void Builder::collect(BytesView key, BytesView value) {
-  assert_storable({key, value});
+  RAFT_ASSERT(is_storable(key, value));
   BlobPtr blob = value.size() > inline_value_bytes_max ? Blob::make(value) : nullptr;
   const Cell cell{key, value, blob.get()};
   Page::Load load = load_.with(cell, waiting_.empty() ? key : key_of(waiting_.front()));

@@ -1,16 +1,14 @@
-#include "storage/btree/tree.hpp"
+#include "map/btree/tree.hpp"
 
-#include "storage/btree/rebuild.hpp"
+#include "map/btree/limits.hpp"
+#include "map/btree/rebuild.hpp"
 #include "util/assert.hpp"
 
 namespace raft::btree {
 
-void assert_storable(const Cell& cell) {
-  RAFT_ASSERT(cell.key.size() <= UINT16_MAX, "a key of the map has more than 65,535 bytes");
-  RAFT_ASSERT(cell.value.size() <= UINT32_MAX, "a value of the map has 4 GiB or more");
-}
-
 std::optional<BytesView> Tree::find(BytesView key) {
+  has_path_ = false;
+  key_ = key;
   Page* page = root_.get();
   while (!page->is_leaf()) {
     const std::size_t at = page->route(key);
@@ -20,28 +18,29 @@ std::optional<BytesView> Tree::find(BytesView key) {
   }
   const auto [at, is_equal] = page->search(key);
   path_[0] = {page, at};
-  key_ = key;
   is_found_ = is_equal;
+  has_path_ = true;
   if (!is_found_) return std::nullopt;
   return page->value(at);
 }
 
-void Tree::put(BytesView value) {
-  assert_storable({key_, value});
+void Tree::put(BytesView key, BytesView value) {
+  RAFT_ASSERT(is_storable(key, value));
+  begin_write(key);
   if (is_found_ && owns_path() && path_[0].page->try_overwrite(path_[0].at, value)) return;
 
-  // Key and value are copied first, because they may point into the leaf that is about to change.
-  key_copy_ = key_;
+  // The value is copied first, because it may point into the leaf that is about to change.
   std::array<char, inline_value_bytes_max> copy;
   const BlobPtr blob = value.size() > copy.size() ? Blob::make(value) : nullptr;
   if (!blob) value.copy(copy.data(), value.size());
-  const Cell cell{key_copy_, {blob ? blob->bytes() : copy.data(), value.size()}, blob.get()};
+  const Cell cell{key_, {blob ? blob->bytes() : copy.data(), value.size()}, blob.get()};
   own_path();
   apply(0, {.at = path_[0].at, .removed = is_found_ ? 1U : 0U, .added = {&cell, 1}});
 }
 
-void Tree::erase() {
-  RAFT_ASSERT(is_found_, "the key to erase is not in the map");
+void Tree::erase(BytesView key) {
+  begin_write(key);
+  if (!is_found_) return;
   own_path();
   apply(0, {.at = path_[0].at, .removed = 1});
 }
@@ -50,12 +49,19 @@ void Tree::append(BytesView separator, const PagePtr& leaf) {
   const Cell link{.key = separator, .child = leaf.get()};
   if (root_->is_leaf()) {
     const std::array links{Cell{.child = root_.get()}, link};
+    has_path_ = false;
     root_ = root_->size() == 0 ? leaf : Page::make(1, links);
     return;
   }
-  find(separator);
+  begin_write(separator);
   own_path();
   apply(1, {.at = path_[1].page->size(), .added = {&link, 1}});
+}
+
+// Sets `path_` to the place of `key`, for one write.
+void Tree::begin_write(BytesView key) {
+  if (!has_path_ || key != key_) find(key);
+  has_path_ = false;
 }
 
 // Whether all pages on `path_` are unshared, and so may be changed in place. Like own_path(), this

@@ -5,7 +5,9 @@
 // in their order. The record under `applied_key` tells from where on the log is to be replayed.
 #include <algorithm>
 #include <atomic>
+#include <cstdint>
 #include <mutex>
+#include <optional>
 #include <shared_mutex>
 #include <utility>
 #include <vector>
@@ -15,7 +17,9 @@
 
 #include <libraft/bytes.hpp>
 #include <libraft/ordered_map.hpp>
-#include "storage/map_database.hpp"
+#include "map/btree/limits.hpp"
+#include "map/rocks/map_database.hpp"
+#include "map/rocks/rocks_tables.hpp"
 #include "util/shared_mutex.hpp"
 
 namespace raft {
@@ -24,11 +28,18 @@ namespace {
 using rocksdb::Status;
 using storage::MapDatabase;
 using storage::MapScan;
+using storage::PageCacheReads;
 using storage::to_slice;
 using storage::to_view;
 
 // How much of a replacement is written in one batch.
 constexpr std::size_t load_batch_bytes = std::size_t{1} << 20;
+
+// A read of more keys gains nothing from the page cache, and would hold up its thread for longer.
+constexpr std::size_t page_cache_keys_max = 4;
+
+// How far a read goes for a block.
+enum class Reach : std::uint8_t { block_cache, page_cache, disk };
 
 // What goes with the data. Works on a WriteBatch as on one with an index.
 Status add_records(Index applied, std::span<const MetaRecord> meta,
@@ -99,7 +110,7 @@ class DiskView final : public OrderedMap::View {
   const std::shared_ptr<MapDatabase> database_;
   const BytesView generation_;
   const MapDatabase::Moment moment_;
-  Bytes from_;  // The last key that was visited.
+  std::optional<Bytes> from_;  // The last key that was visited.
   bool is_at_end_ = false;
   std::vector<rocksdb::LiveFileMetaData> unverified_;
   std::uint64_t credit_ = 0;  // Bytes scanned, less those verified.
@@ -107,26 +118,29 @@ class DiskView final : public OrderedMap::View {
 
 class DiskMap final : public DurableMap {
  public:
-  DiskMap(std::shared_ptr<MapDatabase> database, BytesView generation)
+  DiskMap(std::shared_ptr<MapDatabase> database, BytesView generation,
+          std::optional<PageCacheReads> page_cache)
       : database_(std::move(database)),
+        page_cache_(std::move(page_cache)),
         generation_(generation),
         applied_(database_->durable().value) {}
 
   std::optional<BytesView> find(BytesView key) override {
-    select(key);
+    key_.assign(generation_).append(key);
+    found_.Reset();
     const Status status = staged_.batch().GetFromBatchAndDB(database_->get(), {}, key_, &found_);
     if (status.ok()) return to_view(found_);
     if (!status.IsNotFound()) fail(status);
     return std::nullopt;
   }
 
-  void select(BytesView key) override {
-    found_.Reset();
-    key_.assign(generation_).append(key);
+  Result<void> put(BytesView key, BytesView value) override {
+    if (!btree::is_storable(key, value)) return btree::too_large(key, value);
+    fail(staged_.put(key_.assign(generation_).append(key), value));
+    return {};
   }
 
-  void put(BytesView value) override { fail(staged_.put(key_, value)); }
-  void erase() override { fail(staged_.erase(key_)); }
+  void erase(BytesView key) override { fail(staged_.erase(key_.assign(generation_).append(key))); }
 
   void walk(const Range& range, const Visitor& visit) override {
     fail(visit_all(MapScan(*database_, generation_, range, nullptr, &staged_), visit));
@@ -162,17 +176,19 @@ class DiskMap final : public DurableMap {
 
   Result<void> get(std::span<const Bytes> keys, const Visitor& visit) const override {
     const std::shared_lock lock(mutex_);
-    return look_up_all(keys, rocksdb::kReadAllTier, visit);
+    return look_up_all(keys, Reach::disk, visit);
   }
 
   Result<void> get_cached(std::span<const Bytes> keys, const Visitor& visit) const override {
     // A replacement writes while it holds the mutex.
     const std::shared_lock lock(mutex_, std::try_to_lock);
     if (!lock) return Errc::busy;
-    return look_up_all(keys, rocksdb::kBlockCacheTier, visit);
+    const bool is_short = page_cache_ && keys.size() <= page_cache_keys_max;
+    return look_up_all(keys, is_short ? Reach::page_cache : Reach::block_cache, visit);
   }
 
-  Result<void> scan(const Range& range, const Visitor& visit) const override {
+  Result<void> skip_scan(const Range& range, const Visitor& visit,
+                         const Skip& skip) const override {
     std::shared_lock<util::SharedMutex> hold;
     std::optional<rocksdb::ManagedSnapshot> moment;
     std::optional<MapScan> at;
@@ -180,16 +196,15 @@ class DiskMap final : public DurableMap {
       const std::shared_lock lock(mutex_);
       if (is_quarantined_) return set_aside();
       hold = database_->hold();
-      if (!range.before.empty()) moment.emplace(database_->get());
+      if (range.before) moment.emplace(database_->get());
       at.emplace(*database_, generation_, range, moment ? moment->snapshot() : nullptr);
       if (moment) {
-        const Result<bool> goes_on =
-            look_up(range.before, moment->snapshot(), rocksdb::kReadAllTier, visit);
+        const Result<bool> goes_on = look_up(*range.before, moment->snapshot(), Reach::disk, visit);
         if (!goes_on) return goes_on.error();
         if (!*goes_on) return {};
       }
     }
-    return database_->result_of(visit_all(*std::move(at), visit));
+    return database_->result_of(visit_all(*std::move(at), visit, skip));
   }
 
   Result<std::vector<MetaRecord>> load_meta() const override {
@@ -247,6 +262,7 @@ class DiskMap final : public DurableMap {
     }
 
     Result<void> add(BytesView key, BytesView value) override {
+      if (!btree::is_storable(key, value)) return btree::too_large(key, value);
       key_.assign(generation_).append(key);
       if (status_.ok()) status_ = batch_.Put(key_, to_slice(value));
       if (batch_.GetDataSize() < load_batch_bytes) return {};
@@ -290,13 +306,13 @@ class DiskMap final : public DurableMap {
   }
 
   /// Under the mutex.
-  Result<void> look_up_all(std::span<const Bytes> keys, rocksdb::ReadTier tier,
-                           const Visitor& visit) const {
+  Result<void> look_up_all(std::span<const Bytes> keys, Reach reach, const Visitor& visit) const {
     if (is_quarantined_) return set_aside();
     std::optional<rocksdb::ManagedSnapshot> moment;
     if (keys.size() > 1) moment.emplace(database_->get());
     for (const Bytes& key : keys) {
-      const Result<bool> goes_on = look_up(key, moment ? moment->snapshot() : nullptr, tier, visit);
+      const Result<bool> goes_on =
+          look_up(key, moment ? moment->snapshot() : nullptr, reach, visit);
       if (!goes_on) return goes_on.error();
       if (!*goes_on) break;
     }
@@ -304,25 +320,49 @@ class DiskMap final : public DurableMap {
   }
 
   /// What the visitor says; true if the key is absent. Under the mutex.
-  Result<bool> look_up(BytesView key, const rocksdb::Snapshot* moment, rocksdb::ReadTier tier,
+  Result<bool> look_up(BytesView key, const rocksdb::Snapshot* moment, Reach reach,
                        const Visitor& visit) const {
-    rocksdb::ReadOptions options;
-    options.snapshot = moment;
-    options.read_tier = tier;
+    const Bytes record = Bytes(generation_).append(key);
     rocksdb::PinnableSlice bytes;
-    const Status status = (*database_)
-                              ->Get(options, (*database_)->DefaultColumnFamily(),
-                                    Bytes(generation_).append(key), &bytes);
+    Status status;
+    const auto read = [&](rocksdb::ReadTier tier) {
+      rocksdb::ReadOptions options;
+      options.snapshot = moment;
+      options.read_tier = tier;
+      bytes.Reset();
+      status = (*database_)->Get(options, (*database_)->DefaultColumnFamily(), record, &bytes);
+    };
+    const auto try_read = [&read](rocksdb::ReadTier tier) {
+      return PageCacheReads::without_waiting([&read, tier] { read(tier); });
+    };
+    if (reach == Reach::disk) {
+      read(rocksdb::kReadAllTier);
+    } else {
+      // Even in this tier, RocksDB 7.8 reads the partitions of an index from the file.
+      if (!try_read(rocksdb::kBlockCacheTier)) return Errc::busy;
+      // For a table that is not open, RocksDB reports success with an empty value.
+      if (status.ok() && bytes.empty()) return Errc::busy;
+      const bool goes_on =
+          status.IsIncomplete() && reach == Reach::page_cache && page_cache_->is_available();
+      if (goes_on && !try_read(rocksdb::kReadAllTier)) return Errc::busy;
+      // get() meets an error again, and reports it.
+      if (!status.ok() && !status.IsNotFound()) return Errc::busy;
+    }
     if (status.IsNotFound()) return true;
-    // For a table that is not open, RocksDB reports success with an empty value.
-    const bool is_missed = status.IsIncomplete() || (status.ok() && bytes.empty());
-    if (tier == rocksdb::kBlockCacheTier && is_missed) return Errc::busy;
     if (!status.ok()) return database_->error_of(status);
     return visit(key, to_view(bytes));
   }
 
-  static Status visit_all(MapScan&& at, const Visitor& visit) {
-    while (at.valid() && visit(at.key(), at.value())) at.next();
+  static Status visit_all(MapScan&& at, const Visitor& visit, const Skip& skip = {}) {
+    while (at.valid()) {
+      if (visit(at.key(), at.value())) {
+        at.next();
+      } else if (const auto after = skip ? skip() : std::nullopt) {
+        at.move_after(*after);
+      } else {
+        break;
+      }
+    }
     return at.status();
   }
 
@@ -366,6 +406,7 @@ class DiskMap final : public DurableMap {
   }
 
   const std::shared_ptr<MapDatabase> database_;
+  const std::optional<PageCacheReads> page_cache_;  // If the database was opened on its files().
 
   // Set by the writer under the mutex, so that the writer reads it without and others with it.
   mutable util::SharedMutex mutex_;
@@ -375,28 +416,35 @@ class DiskMap final : public DurableMap {
   // The writer's own.
   storage::StagedChanges staged_;
   std::optional<Error> failure_;  // The first one since the last commit or replacement.
-  Bytes key_;                     // What find() was asked for last,
-  rocksdb::PinnableSlice found_;  // and what it returned.
+  Bytes key_;                     // A buffer for a key with its generation.
+  rocksdb::PinnableSlice found_;  // What find() has returned last.
 
   std::atomic<std::uint64_t> applied_;
 };
+
+Result<std::unique_ptr<DurableMap>> make_disk_map(const std::shared_ptr<MapDatabase>& database,
+                                                  const std::optional<PageCacheReads>& page_cache) {
+  Bytes generation;
+  const Status status = (*database)->Get({}, to_slice(storage::present_key), &generation);
+  if (!status.ok() && !status.IsNotFound()) return database->error_of(status);
+  const std::size_t present = generation == storage::generations[1] ? 1 : 0;
+  return std::unique_ptr<DurableMap>(
+      std::make_unique<DiskMap>(database, storage::generations[present], page_cache));
+}
 
 }  // namespace
 
 Result<std::unique_ptr<DurableMap>> storage::map_over(
     const std::shared_ptr<MapDatabase>& database) {
-  Bytes generation;
-  const Status status = (*database)->Get({}, to_slice(present_key), &generation);
-  if (!status.ok() && !status.IsNotFound()) return database->error_of(status);
-  const std::size_t present = generation == generations[1] ? 1 : 0;
-  return std::unique_ptr<DurableMap>(std::make_unique<DiskMap>(database, generations[present]));
+  return make_disk_map(database, std::nullopt);
 }
 
 Result<std::unique_ptr<DurableMap>> open_disk_map(const std::string& folder,
                                                   const DiskMapOptions& options) {
-  const auto database = MapDatabase::open(folder, options);
+  const PageCacheReads page_cache;
+  const auto database = MapDatabase::open(folder, options, page_cache.files());
   if (!database) return database.error();
-  return storage::map_over(*database);
+  return make_disk_map(*database, page_cache);
 }
 
 Result<Index> verify_disk_map(const std::string& folder, OrderedMap::Tally tally) {

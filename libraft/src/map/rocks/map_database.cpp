@@ -1,4 +1,4 @@
-#include "storage/map_database.hpp"
+#include "map/rocks/map_database.hpp"
 
 #include <algorithm>
 #include <cerrno>
@@ -18,13 +18,13 @@
 #include <rocksdb/utilities/table_properties_collectors.h>
 
 #include <libraft/bytes.hpp>
-#include "storage/compaction/rocks_splitter.hpp"
+#include "map/rocks/map_folder.hpp"
+#include "map/rocks/rocks_splitter.hpp"
 #include "storage/disk_space.hpp"
-#include "storage/map_folder.hpp"
 #include "storage/posix.hpp"
-#include "storage/posix_files.hpp"
-#include "storage/rocks_iterator.hpp"
-#include "storage/wal_tail.hpp"
+#include "storage/rocks/posix_files.hpp"
+#include "storage/rocks/rocks_iterator.hpp"
+#include "storage/rocks/wal_tail.hpp"
 
 namespace raft::storage {
 
@@ -245,7 +245,7 @@ Result<void> start_threads(const std::string& path, Start start) {
     start();
     return {};
   } catch (const std::system_error& error) {
-    return Error{Errc::storage_failed, path + ": cannot start a thread: " + error.what()};
+    return Error{Errc::busy, path + ": cannot start a thread: " + error.what()};
   }
 }
 
@@ -253,7 +253,7 @@ util::Log store_log(const DiskMapOptions& options) {
   return util::Log(options.log, LogLevel::warning).named("store");
 }
 
-rocksdb::Options make_options(const DiskMapOptions& options, const std::string& path) {
+rocksdb::Options make_options(const DiskMapOptions& options, const OpenFolder& folder) {
   auto table = common_table_options(make_block_cache(options.block_cache_bytes));
   table.cache_index_and_filter_blocks = true;  // Else they are outside of the bound.
   table.filter_policy.reset(rocksdb::NewBloomFilterPolicy(10));
@@ -263,7 +263,8 @@ rocksdb::Options make_options(const DiskMapOptions& options, const std::string& 
   // Each look-up asks the filters of all files that have not been merged yet.
   table.pin_l0_filter_and_index_blocks_in_cache = true;
 
-  rocksdb::Options out = common_options(std::make_shared<RocksWarnings>(store_log(options), path));
+  rocksdb::Options out = common_options(
+      std::make_shared<RocksWarnings>(folder.shown(store_log(options)), folder.path()));
   out.table_factory.reset(rocksdb::NewBlockBasedTableFactory(table));
   out.write_buffer_size = options.write_buffer_bytes;
   // Most keys are in no memtable, which a filter tells without a search.
@@ -298,9 +299,15 @@ Bytes end_of(BytesView prefix) {
 Result<std::shared_ptr<MapDatabase>> MapDatabase::open(
     const std::string& path, const DiskMapOptions& options,
     const std::shared_ptr<rocksdb::FileSystem>& files) {
+  const std::string absolute = absolute_path(path);
+  if (auto made = make_private_folder(absolute); !made) return made.error();
+  const Result<OpenFolder> parent = open_parent_of(absolute);
+  const Result<OpenFolder> folder = parent ? OpenFolder::open(absolute) : parent;
+  // A link to a disk that is not mounted is no data_missing, after which the caller would heal.
+  if (!folder) return storage_error(folder.error().detail);
   std::shared_ptr<MapDatabase> database;
   Result<void> done = start_threads(
-      path, [&] { database.reset(new MapDatabase(absolute_path(path), options, files)); });
+      path, [&] { database.reset(new MapDatabase(*parent, *folder, options, files)); });
   if (done) done = database->open_at_start();
   if (!done) return done.error();
   return database;
@@ -310,15 +317,19 @@ Result<std::shared_ptr<MapDatabase>> MapDatabase::open(
 // tables which that record names. So the files stay as they are until the replica has found that
 // its log continues the state without the record.
 Result<void> MapDatabase::open_at_start() {
-  const auto torn = check_manifests(path_);
-  if (!torn || !*torn || is_quarantine_unfinished(path_)) return open_to_write();
-  if (const auto locked = env_->LockFile(path_ + "/LOCK", &lock_); !locked.ok()) {
+  const std::string& pinned = folder_.pinned();
+  const auto torn = check_manifests(pinned);
+  if (!torn || !*torn || is_quarantine_unfinished(pinned)) return open_to_write();
+  if (auto claimed = claim_folder(); !claimed) return claimed;
+  if (const auto locked = env_->LockFile(pinned + "/LOCK", &lock_); !locked.ok()) {
     return open_error(locked);
   }
   // A killed process may have left the records before the torn one unsynced.
-  const auto files = PosixFiles::open_present(path_);
+  const auto files = PosixFiles::open_present(pinned);
   const auto manifest = files ? (*files)->reopen(**torn) : files.error();
-  if (auto synced = manifest ? (*manifest)->sync() : manifest.error(); !synced) return synced;
+  if (auto synced = manifest ? (*manifest)->sync() : manifest.error(); !synced) {
+    return folder_.shown(synced);
+  }
   const util::Log log = store_log(options_);
   RAFT_LOG(log, warning,
            "the last record of " + path_ + "/" + **torn +
@@ -326,8 +337,14 @@ Result<void> MapDatabase::open_at_start() {
   return open_to_read();
 }
 
+Result<void> MapDatabase::claim_folder() const {
+  if (!folder_.try_lock()) return Error{Errc::busy, path_ + " is in use by another disk map"};
+  folder_.hide_from_others();
+  return {};
+}
+
 Result<void> MapDatabase::open_to_read() {
-  rocksdb::Options options = make_options(options_, path_);
+  rocksdb::Options options = make_options(options_, folder_);
   options.env = env_.get();
   is_read_only_ = true;
   return open_files(options, true);
@@ -353,18 +370,19 @@ void MapDatabase::unlock() {
 }
 
 Result<void> MapDatabase::open_to_write() {
-  if (auto made = make_private_folder(path_); !made) return made;
-  if (auto finished = finish_quarantine(path_); !finished) return finished;
-  rocksdb::Options opened = make_options(options_, path_);
+  if (auto claimed = claim_folder(); !claimed) return claimed;
+  if (auto finished = folder_.shown(finish_quarantine(folder_.pinned())); !finished)
+    return finished;
+  rocksdb::Options opened = make_options(options_, folder_);
   opened.env = env_.get();
   Result<void> started = start_threads(path_, [this] {
-    deleting_ = std::make_shared<PacedDeletion>(env_.get(), path_, deleted_per_second);
+    deleting_ = std::make_shared<PacedDeletion>(env_.get(), folder_.pinned(), deleted_per_second);
   });
   if (!started) return started;
   deleting_->set_options(opened);
   opened.listeners.push_back(listener_);
   opened.sst_partitioner_factory = splitter_;
-  opened.create_if_missing = !has_tables(path_);  // Else what they hold would be lost.
+  opened.create_if_missing = !has_tables(folder_.pinned());  // Else what they hold would be lost.
   return open_files(opened, false);
 }
 
@@ -373,9 +391,13 @@ Result<std::shared_ptr<MapDatabase>> MapDatabase::open_to_verify(const std::stri
   if (!files) return files.error();
   const bool is_new = !(*files)->size("CURRENT") && !has_tables(path);
   if (is_new || is_quarantine_unfinished(path)) return std::shared_ptr<MapDatabase>();
+  const Result<OpenFolder> folder = OpenFolder::open(path);
+  if (!folder) return folder.error();
   std::shared_ptr<MapDatabase> database;
-  Result<void> done = start_threads(
-      path, [&] { database.reset(new MapDatabase(path, {}, rocksdb::FileSystem::Default())); });
+  // It is never set aside, so it needs no parent.
+  Result<void> done = start_threads(path, [&] {
+    database.reset(new MapDatabase(*folder, *folder, {}, rocksdb::FileSystem::Default()));
+  });
   if (done) done = database->open_to_read();
   if (done) done = database->result_of(database->db_->VerifyChecksum());
   if (!done) return done.error();
@@ -383,7 +405,10 @@ Result<std::shared_ptr<MapDatabase>> MapDatabase::open_to_verify(const std::stri
 }
 
 Result<void> MapDatabase::open_files(const rocksdb::Options& options, bool read_only) {
-  rocksdb::Status status = open_database(options, path_, read_only, db_);
+  rocksdb::Status status;
+  Result<void> started = start_threads(
+      path_, [&] { status = open_database(options, folder_.pinned(), read_only, db_); });
+  if (!started) return started;
   if (status.ok()) status = listener_->read(*db_);
   if (db_ && (status.ok() || status.IsNotFound())) return {};
   return open_error(status);
@@ -393,13 +418,14 @@ Error MapDatabase::open_error(const rocksdb::Status& status) const {
   Error error = error_of(status);
   // There are files, but not the one that names the others.
   if (status.IsInvalidArgument() || status.IsPathNotFound()) error.code = Errc::data_missing;
-  if (is_lock_error(status, path_)) error.code = Errc::busy;
+  if (is_lock_error(status, folder_.pinned())) error.code = Errc::busy;
   return error;
 }
 
-MapDatabase::MapDatabase(std::string path, DiskMapOptions options,
+MapDatabase::MapDatabase(OpenFolder parent, OpenFolder folder, DiskMapOptions options,
                          const std::shared_ptr<rocksdb::FileSystem>& files)
-    : path_(std::move(path)),
+    : parent_(std::move(parent)),
+      folder_(std::move(folder)),
       options_(std::move(options)),
       listener_(std::make_shared<FlushListener>()),
       splitter_(std::make_shared<TableSplitter>()),
@@ -414,7 +440,7 @@ MapDatabase::~MapDatabase() { close(); }
 // first, which takes a second at most once background work is cancelled.
 void MapDatabase::close() {
   unlock();
-  if (!db_) return;
+  if (!db_) return deleting_.reset();  // Its thread uses the pinned path.
   // RocksDB may not wait for its own last flush. If this one fails, the log has the entries.
   rocksdb::FlushOptions options;
   options.allow_write_stall = true;
@@ -452,7 +478,9 @@ Result<void> MapDatabase::start_anew() {
   }
   close();
   listener_->reset();
-  if (auto moved = quarantine_disk_map(path_); !moved) return moved;
+  Result<OpenFolder> emptied = quarantine(parent_, folder_);
+  if (!emptied) return emptied.error();
+  folder_ = *std::move(emptied);
   if (auto opened = open_to_write(); !opened) return opened;
   const util::MutexLock lock(mutex_);
   damage_.reset();
@@ -478,17 +506,17 @@ std::vector<rocksdb::LiveFileMetaData> MapDatabase::tables() const {
 Result<void> MapDatabase::verify(const rocksdb::LiveFileMetaData& table) const {
   DiskMapOptions uncached;
   uncached.block_cache_bytes = 0;
-  rocksdb::Options options = make_options(uncached, path_);
+  rocksdb::Options options = make_options(uncached, folder_);
   options.env = env_.get();
   const rocksdb::Status status =
-      rocksdb::VerifySstFileChecksum(options, rocksdb::EnvOptions(), path_ + table.name);
+      rocksdb::VerifySstFileChecksum(options, rocksdb::EnvOptions(), folder_.pinned() + table.name);
   const auto is_it = [&](const auto& live) { return live.file_number == table.file_number; };
   if (status.ok() || std::ranges::none_of(tables(), is_it)) return {};
   return error_of(status.IsNotFound() ? rocksdb::Status::Corruption(status.ToString()) : status);
 }
 
 Error MapDatabase::error_of(const rocksdb::Status& status) const {
-  Error error = storage_error(path_ + ": " + status.ToString());
+  Error error = storage_error(path_ + ": " + folder_.shown(status.ToString()));
   // RocksDB never recovers from such a status, whatever has caused it.
   if (status.severity() >= rocksdb::Status::kFatalError) error.code = Errc::storage_failed;
   // RocksDB names only files that it has made, so a missing one was taken from it.
@@ -501,7 +529,7 @@ Error MapDatabase::error_of(const rocksdb::Status& status) const {
 }
 
 Result<void> MapDatabase::check_space() const {
-  if (free_bytes(path_) >= low_space_bytes / 2) return {};
+  if (free_bytes(folder_.pinned()) >= low_space_bytes / 2) return {};
   return Error{Errc::storage_full, path_ + ": the rest of the disk is the log's"};
 }
 
@@ -530,6 +558,7 @@ std::optional<Error> MapDatabase::damage() const {
 Index MapDatabase::durable() const { return listener_->durable(); }
 
 Result<void> MapDatabase::write(rocksdb::WriteBatch& batch) const {
+  if (auto checked = folder_.check_path(); !checked) return checked;
   rocksdb::WriteOptions options;
   options.disableWAL = true;
   return result_of(db_->Write(options, &batch));
@@ -603,7 +632,7 @@ void MapDatabase::compact() {
 
 void MapDatabase::split_tables_if_short() {
   std::uint64_t free = plenty_bytes;
-  env_->GetFreeSpace(path_, &free).PermitUncheckedError();
+  env_->GetFreeSpace(folder_.pinned(), &free).PermitUncheckedError();
   if (free >= std::min(2 * table_bytes(*db_), ample_space_bytes)) return;
   const auto wait_while = [this](auto holds) {
     while (!is_closing_ && holds()) std::this_thread::sleep_for(std::chrono::milliseconds(20));
@@ -703,14 +732,18 @@ MapScan::MapScan(const MapDatabase& database, BytesView generation, const Ordere
   // A replacement flushes its tombstones before the keys beneath them are read again.
   at_ = open_iterator(*db_, options, RangeTombstones::in_tables_only);
   if (staged != nullptr) at_.reset(staged->batch().NewIteratorWithBase(at_.release()));
-  Bytes from = range.after ? Bytes(generation).append(*range.after) : prefix_;
-  if (!is_descending_) {
-    if (range.after) from.push_back('\0');  // The next possible key.
-    seek(from);
-    return;
+  if (range.after) {
+    move_after(*range.after);
+  } else {
+    is_descending_ ? at_->SeekToLast() : seek(prefix_);
   }
-  range.after ? at_->SeekForPrev(from) : at_->SeekToLast();
-  if (range.after && at_->Valid() && to_view(at_->key()) == from) next();
+}
+
+void MapScan::move_after(BytesView key) {
+  Bytes from = prefix_.substr(0, 1).append(key);
+  if (!is_descending_) return seek(from += '\0');  // The next possible key.
+  at_->SeekForPrev(from);
+  if (at_->Valid() && to_view(at_->key()) == from) next();
 }
 
 void MapScan::next() {

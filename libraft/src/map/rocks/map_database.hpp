@@ -20,7 +20,8 @@
 #include <rocksdb/utilities/write_batch_with_index.h>
 
 #include <libraft/ordered_map.hpp>
-#include "storage/rocks_common.hpp"
+#include "storage/rocks/open_folder.hpp"
+#include "storage/rocks/rocks_common.hpp"
 #include "util/mutex.hpp"
 #include "util/shared_mutex.hpp"
 
@@ -90,7 +91,8 @@ class MapDatabase {
 
   Index durable() const;
 
-  /// Without a WAL: the Raft log is the only one that there is.
+  /// Without a WAL: the Raft log is the only one that there is. Fails as OpenFolder::check_path()
+  /// does, or the log would be compacted beyond the state that the next start finds.
   Result<void> write(rocksdb::WriteBatch& batch) const;
   /// `committed` is in the memtable: what a flush that begins now will cover.
   void request_flush(Index committed) const;
@@ -101,10 +103,11 @@ class MapDatabase {
   bool is_compacting() const RAFT_EXCLUDES(mutex_);
 
  private:
-  MapDatabase(std::string path, DiskMapOptions options,
+  MapDatabase(OpenFolder parent, OpenFolder folder, DiskMapOptions options,
               const std::shared_ptr<rocksdb::FileSystem>& files);
 
   Result<void> open_at_start();
+  Result<void> claim_folder() const;
   Result<void> open_to_read();
   Result<void> open_to_write();
   void unlock();
@@ -117,7 +120,10 @@ class MapDatabase {
   void split_tables_if_short() RAFT_EXCLUDES(mutex_);
   Result<void> flush_beside_writer() const;
 
-  const std::string path_;
+  // These outlive all that uses their pinned paths. Only start_anew() changes the folder.
+  const OpenFolder parent_;
+  OpenFolder folder_;
+  const std::string path_ = folder_.path();
   const DiskMapOptions options_;
   const std::shared_ptr<FlushListener> listener_;
   const std::shared_ptr<TableSplitter> splitter_;
@@ -192,6 +198,8 @@ class MapScan {
     return (looked_up_ ? looked_up_->status.ok() : at_->Valid()) && full_key().starts_with(prefix_);
   }
   void next();
+  /// Continues with the first key after this one, in the order of the range.
+  void move_after(BytesView key);
   BytesView key() const { return full_key().substr(1); }
   BytesView value() const { return looked_up_ ? looked_up_->value : to_view(at_->value()); }
   rocksdb::Status status() const { return looked_up_ ? looked_up_->status : at_->status(); }

@@ -5,7 +5,7 @@
 // 1. FOLDER/damaged.tmp is created and synced. From then on the map counts as empty.
 // 2. The files are moved into it. CURRENT goes first, so that RocksDB cannot open a partial map.
 // 3. FOLDER/damaged.tmp is renamed to FOLDER/damaged.
-#include "storage/map_folder.hpp"
+#include "map/rocks/map_folder.hpp"
 
 #include <algorithm>
 #include <array>
@@ -18,7 +18,7 @@
 
 #include <libraft/ordered_map.hpp>
 #include "storage/posix.hpp"
-#include "storage/posix_files.hpp"
+#include "storage/rocks/posix_files.hpp"
 
 namespace raft::storage {
 namespace {
@@ -27,6 +27,10 @@ namespace fs = std::filesystem;
 
 constexpr const char* kept_within = "/damaged";
 constexpr const char* moving_within = "/damaged.tmp";
+
+fs::path without_last_slash(const std::string& folder) {
+  return (fs::path(folder) / "").parent_path();
+}
 
 // Whether `folder` is a symlink or a mount point. To detect a mount point, this tries to rename a
 // nonexistent file from `folder` into its parent. Across mounts, including bind mounts, rename(2)
@@ -139,10 +143,28 @@ Result<void> finish_quarantine(const std::string& folder) {
   return done ? (*files)->sync_folder() : done;
 }
 
+Result<OpenFolder> open_parent_of(const std::string& folder) {
+  const fs::path parent = without_last_slash(folder).parent_path();
+  return OpenFolder::open(parent.empty() ? "." : parent);
+}
+
+Result<OpenFolder> quarantine(const OpenFolder& parent, const OpenFolder& folder) {
+  const std::string name = without_last_slash(folder.path()).filename();
+  const std::string place = parent.pinned() + "/" + name;
+  const bool stays = is_link_or_mount_point(place);
+  if (stays && !folder.is_deleted()) {
+    const Result<void> done = folder.shown(quarantine_within(folder.pinned()));
+    return done ? Result<OpenFolder>(folder) : done.error();
+  }
+  const Result<void> done =
+      parent.shown(stays ? quarantine_within(place) : quarantine_beside(place));
+  return done ? parent.open_within(name) : done.error();
+}
+
 }  // namespace raft::storage
 
 raft::Result<void> raft::quarantine_disk_map(const std::string& folder) {
-  const std::string path = (std::filesystem::path(folder) / "").parent_path();
+  const std::string path = storage::without_last_slash(folder);
   return storage::is_link_or_mount_point(path) ? storage::quarantine_within(path)
                                                : storage::quarantine_beside(path);
 }

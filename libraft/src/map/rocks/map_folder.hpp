@@ -4,6 +4,7 @@
 #include <string>
 
 #include <libraft/error.hpp>
+#include "storage/rocks/open_folder.hpp"
 
 namespace raft::storage {
 
@@ -14,5 +15,11 @@ bool has_tables(const std::string& folder);
 bool is_quarantine_unfinished(const std::string& folder);
 /// Completes an interrupted quarantine, if there is one. Errors: storage_full, storage_failed.
 Result<void> finish_quarantine(const std::string& folder);
+
+/// Opens the folder that holds the name of a map's folder.
+Result<OpenFolder> open_parent_of(const std::string& folder);
+/// As quarantine_disk_map(), but touches no disk that was mounted after `parent` and `folder` were
+/// opened. Returns the folder for the new map.
+Result<OpenFolder> quarantine(const OpenFolder& parent, const OpenFolder& folder);
 
 }  // namespace raft::storage

@@ -1,4 +1,4 @@
-#include "storage/compaction/pool.hpp"
+#include "storage/rocks/compaction_pool.hpp"
 
 #include <pthread.h>
 

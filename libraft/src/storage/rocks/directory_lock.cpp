@@ -1,4 +1,4 @@
-#include "storage/directory_lock.hpp"
+#include "storage/rocks/directory_lock.hpp"
 
 #include <array>
 #include <cerrno>
@@ -38,18 +38,23 @@ void write_process(const FileDescriptor& file) {
 }  // namespace
 
 Result<DirectoryLock> DirectoryLock::acquire(const std::string& folder) {
-  if (const Result<void> made = make_private_folder(folder); !made) return made.error();
+  const Result<OpenFolder> made = OpenFolder::make(folder);
+  return made ? acquire(*made) : made.error();
+}
 
+Result<DirectoryLock> DirectoryLock::acquire(const OpenFolder& directory) {
+  const std::string& folder = directory.path();
   const std::string path = folder + "/LOCK";
-  FileDescriptor file(::open(path.c_str(), O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600));
+  const std::string pinned = directory.pinned() + "/LOCK";
+  FileDescriptor file(::open(pinned.c_str(), O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600));
   if (!file) return posix_error(errno, "open", path);
   struct stat status {};
   struct stat own {};
-  if (::stat(folder.c_str(), &status) != 0) return posix_error(errno, "open", folder);
+  if (::stat(directory.pinned().c_str(), &status) != 0) return posix_error(errno, "open", folder);
   if (::fstat(file.get(), &own) != 0) return posix_error(errno, "open", path);
   // Some file systems show everything as open: our own file tells that modes mean nothing there.
   if ((status.st_mode & S_IWOTH) != 0 && (own.st_mode & S_IWOTH) == 0) {
-    if (own.st_size == 0) ::unlink(path.c_str());  // No process has ever held it.
+    if (own.st_size == 0) ::unlink(pinned.c_str());  // No process has ever held it.
     return Error{Errc::invalid_argument, "all users may write to data directory " + folder +
                                              "; run: chmod 700 " + util::shell_word(folder)};
   }

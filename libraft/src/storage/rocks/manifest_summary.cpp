@@ -3,7 +3,7 @@
 // of fields, and each field is a tag and a value:
 //
 //   record := ( tag:varint value )*        layout_of() describes the value of each tag
-#include "storage/manifest/summary.hpp"
+#include "storage/rocks/manifest_summary.hpp"
 
 #include <algorithm>
 #include <array>
@@ -14,9 +14,9 @@
 #include <utility>
 
 #include <libraft/bytes.hpp>
-#include "storage/posix_files.hpp"
-#include "storage/rocks_common.hpp"
-#include "storage/wal_tail.hpp"
+#include "storage/rocks/posix_files.hpp"
+#include "storage/rocks/rocks_common.hpp"
+#include "storage/rocks/wal_tail.hpp"
 
 namespace raft::storage {
 namespace {

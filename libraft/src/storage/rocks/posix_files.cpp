@@ -1,4 +1,4 @@
-#include "storage/posix_files.hpp"
+#include "storage/rocks/posix_files.hpp"
 
 #include <algorithm>
 #include <cerrno>
@@ -30,12 +30,6 @@ auto retried(Call call) {
   auto result = call();
   while (result < 0 && errno == EINTR) result = call();
   return result;
-}
-
-// After a failed sync the kernel marks the pages clean, so the next one may succeed although data
-// was lost. So the error is always storage_failed, also if its number says "no space".
-Error sync_error(int error_number, const std::string& path) {
-  return {Errc::storage_failed, posix_error(error_number, "sync", path).detail};
 }
 
 bool is_bad_block(int error_number) {
@@ -124,10 +118,15 @@ bool is_plain(const std::string& name) {
 }  // namespace
 
 Result<std::unique_ptr<PosixFiles>> PosixFiles::open(const std::string& folder) {
-  if (const Result<void> made = make_private_folder(folder); !made) return made.error();
-  Result<std::unique_ptr<PosixFiles>> files = open_present(folder);
-  if (!files) return files;
-  if (const Result<void> synced = (*files)->sync_folder(); !synced) return synced.error();
+  const Result<OpenFolder> made = OpenFolder::make(folder);
+  return made ? open(*made) : made.error();
+}
+
+Result<std::unique_ptr<PosixFiles>> PosixFiles::open(const OpenFolder& folder) {
+  FileDescriptor descriptor(::open(folder.pinned().c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
+  if (!descriptor) return posix_error(errno, "open", folder.path());
+  auto files = std::make_unique<PosixFiles>(std::move(descriptor), folder.path());
+  if (const Result<void> synced = files->sync_folder(); !synced) return synced.error();
   return files;
 }
 
@@ -260,7 +259,7 @@ Result<std::uint64_t> PosixFiles::size(const std::string& name) const {
 std::uint64_t PosixFiles::free_bytes() const { return storage::free_bytes(path_); }
 
 bool PosixFiles::exceeds_quota(std::uint64_t bytes) const {
-  return refuses_to_allocate(path_, bytes);
+  return refuses_to_allocate(pinned_path(folder_.get(), path_), bytes);
 }
 
 std::string PosixFiles::path_of(const std::string& name) const { return path_ + "/" + name; }

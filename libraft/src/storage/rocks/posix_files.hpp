@@ -8,6 +8,7 @@
 
 #include "storage/file_system.hpp"
 #include "storage/posix.hpp"
+#include "storage/rocks/open_folder.hpp"
 
 namespace raft::storage {
 
@@ -22,6 +23,8 @@ class PosixFiles final : public FileSystem {
   /// Makes the folder, mode 0700, if it is missing. Syncs it: a killed process may have renamed a
   /// file without that, and the caller is about to rely on the name.
   static Result<std::unique_ptr<PosixFiles>> open(const std::string& folder);
+  /// Of a folder that is open already. Syncs it likewise.
+  static Result<std::unique_ptr<PosixFiles>> open(const OpenFolder& folder);
   /// Of a folder that is there. Errors: data_missing if it is not; storage_failed.
   static Result<std::unique_ptr<PosixFiles>> open_present(const std::string& folder);
   /// Of the folder of a file that is there. Errors as above.

@@ -1,4 +1,4 @@
-#include "storage/rocks_common.hpp"
+#include "storage/rocks/rocks_common.hpp"
 
 #include <algorithm>
 #include <array>
@@ -17,10 +17,11 @@
 #include <libraft/bytes.hpp>
 #include "storage/disk_space.hpp"
 #include "storage/file_system.hpp"
-#include "storage/manifest/summary.hpp"
-#include "storage/posix_files.hpp"
-#include "storage/synced_ends.hpp"
-#include "storage/wal_tail.hpp"
+#include "storage/rocks/manifest_summary.hpp"
+#include "storage/rocks/open_folder.hpp"
+#include "storage/rocks/posix_files.hpp"
+#include "storage/rocks/synced_ends.hpp"
+#include "storage/rocks/wal_tail.hpp"
 
 // CMake refuses these releases too, but cannot see a RocksDB that is downloaded during the build.
 #if RAFT_ROCKSDB_VERSION == 801 || RAFT_ROCKSDB_VERSION == 802 || RAFT_ROCKSDB_VERSION == 804 || \
@@ -177,6 +178,13 @@ class CheckedReads final : public rocksdb::FileSystemWrapper {
                  : target()->NewSequentialFile(path, options, file, context);
   }
 
+  rocksdb::IOStatus NewWritableFile(const std::string& path, const rocksdb::FileOptions& options,
+                                    std::unique_ptr<rocksdb::FSWritableFile>* file,
+                                    rocksdb::IODebugContext* context) override {
+    create_private_if_exposed(path);
+    return target()->NewWritableFile(path, options, file, context);
+  }
+
   // After a failed change of manifest, RocksDB before 9.5 takes the present one for obsolete.
   rocksdb::IOStatus DeleteFile(const std::string& path, const rocksdb::IOOptions& options,
                                rocksdb::IODebugContext* context) override {
@@ -220,8 +228,16 @@ rocksdb::Status open_unchecked(const rocksdb::Options& options, const std::strin
 #else
   rocksdb::DB* opened = nullptr;
 #endif
-  rocksdb::Status status = read_only ? rocksdb::DB::OpenForReadOnly(options, folder, &opened)
-                                     : rocksdb::DB::Open(options, folder, &opened);
+  rocksdb::Status status;
+  try {
+    status = read_only ? rocksdb::DB::OpenForReadOnly(options, folder, &opened)
+                       : rocksdb::DB::Open(options, folder, &opened);
+  } catch (const std::system_error&) {
+    // RocksDB starts its timer's thread last, when compactions already run. Closing could then join
+    // a thread that does not exist, so the database is abandoned, and must not use its Env again.
+    if (opened) opened->PauseBackgroundWork().PermitUncheckedError();
+    throw;
+  }
   db = std::unique_ptr<rocksdb::DB>(std::move(opened));  // NOLINT(performance-move-const-arg)
   return status;
 }

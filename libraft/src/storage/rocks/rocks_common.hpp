@@ -18,7 +18,7 @@
 
 #include <libraft/bytes.hpp>
 #include <libraft/types.hpp>
-#include "storage/compaction/pool.hpp"
+#include "storage/rocks/compaction_pool.hpp"
 #include "util/log.hpp"
 #include "util/log_throttle.hpp"
 #include "util/mutex.hpp"
@@ -70,7 +70,7 @@ rocksdb::BlockBasedTableOptions common_table_options(std::shared_ptr<rocksdb::Ca
 
 /// Reports as a corruption a block of a table or blob file that cannot be read twice in a row, and
 /// damage to a table on which RocksDB would abort. Summarizes a long or torn manifest, and never
-/// deletes the one that CURRENT names.
+/// deletes the one that CURRENT names. Other users cannot read the files that it creates.
 std::shared_ptr<rocksdb::FileSystem> with_checked_reads(
     const std::shared_ptr<rocksdb::FileSystem>& files);
 

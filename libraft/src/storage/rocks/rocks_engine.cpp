@@ -1,4 +1,4 @@
-#include "storage/rocks_engine.hpp"
+#include "storage/rocks/rocks_engine.hpp"
 
 #include <algorithm>
 #include <atomic>
@@ -15,18 +15,18 @@
 #include <rocksdb/table.h>
 #include <rocksdb/write_batch.h>
 
-#include <libraft/detail/phrases.hpp>
 #include "storage/file_system.hpp"
 #include "storage/keys.hpp"
 #include "storage/posix.hpp"
-#include "storage/rocks_common.hpp"
-#include "storage/rocks_iterator.hpp"
-#include "storage/synced_ends.hpp"
-#include "storage/wal_files.hpp"
-#include "storage/wal_tail.hpp"
+#include "storage/rocks/rocks_common.hpp"
+#include "storage/rocks/rocks_iterator.hpp"
+#include "storage/rocks/synced_ends.hpp"
+#include "storage/rocks/wal_files.hpp"
+#include "storage/rocks/wal_tail.hpp"
 #include "util/mutex.hpp"
 #include "util/rejoin_advice.hpp"
 #include "util/shared_mutex.hpp"
+#include "util/threads.hpp"
 
 namespace raft::storage {
 namespace {
@@ -206,7 +206,8 @@ rocksdb::Status add_to(rocksdb::WriteBatch& batch, const KvBatch::Operation& ope
 
 class RocksEngine::Impl {
  public:
-  explicit Impl(const RocksOptions& options) : options_(options), folder_(options.folder) {}
+  Impl(RocksOptions options, OpenFolder folder)
+      : options_(std::move(options)), folder_(std::move(folder)) {}
   ~Impl() {
     db_.reset();
     syncs_->ends.sync();
@@ -215,20 +216,24 @@ class RocksEngine::Impl {
   Result<void> open() {
     // While there is no space the database is opened repeatedly: only the first warnings are
     // logged.
-    const auto warnings = std::make_shared<RocksWarnings>(options_.log, folder_, is_waiting_);
+    const auto warnings = std::make_shared<RocksWarnings>(log_, folder_.path(), is_waiting_);
     rocksdb::Options options = make_options(options_, warnings);
     options.env = &watched_env_;
     if (options_.read_only) {
       options.wal_recovery_mode = rocksdb::WALRecoveryMode::kPointInTimeRecovery;
     } else {
       deleting_->set_options(options);
-      if (const Result<void> made = make_private_folder(folder_); !made) return made;
+      if (!folder_.try_lock()) return in_use();
+      folder_.hide_from_others();
       if (const Result<void> mended = mend(); !mended) return mended;
-      if (const Result<void> begun = syncs_->ends.begin(folder_); !begun) return begun;
+      if (const Result<void> begun = syncs_->ends.begin(folder_.pinned()); !begun) {
+        return folder_.shown(begun);
+      }
       options.listeners.push_back(syncs_);
     }
     options.listeners.push_back(errors_);
-    const rocksdb::Status status = open_database(options, folder_, options_.read_only, db_);
+    const rocksdb::Status status =
+        open_database(options, folder_.pinned(), options_.read_only, db_);
     const Result<void> opened = status.ok() ? Result<void>{} : open_error(status);
     is_waiting_ = !opened && opened.code() == Errc::storage_full;
     if (!opened) return opened;
@@ -351,7 +356,7 @@ class RocksEngine::Impl {
 
   bool has_space_to_flush() const {
     std::uint64_t free = 0;
-    return env_->GetFreeSpace(folder_, &free).ok() && free >= 2 * count_bytes_to_open();
+    return env_->GetFreeSpace(folder_.pinned(), &free).ok() && free >= 2 * count_bytes_to_open();
   }
 
   /// A few entries of a quiet group keep a whole blob file. RocksDB's garbage collection copies the
@@ -395,7 +400,7 @@ class RocksEngine::Impl {
 
   bool has_space_to_open() const {
     std::uint64_t free = 0;
-    return env_->GetFreeSpace(folder_, &free).ok() && free >= bytes_to_open_;
+    return env_->GetFreeSpace(folder_.pinned(), &free).ok() && free >= bytes_to_open_;
   }
 
   std::uint64_t number_of(const std::string& property) const {
@@ -407,19 +412,20 @@ class RocksEngine::Impl {
   // Takes the lock of DB::Open(): a record that looks torn may be one that another process writes.
   Result<void> mend() {
     rocksdb::FileLock* lock = nullptr;
-    const rocksdb::Status locked = env_->LockFile(folder_ + "/LOCK", &lock);
+    const rocksdb::Status locked = env_->LockFile(folder_.pinned() + "/LOCK", &lock);
     if (!locked.ok()) return open_error(locked);
-    Result<void> mended = mend_wal(folder_, options_.log);
+    Result<void> mended = folder_.shown(mend_wal(folder_.pinned(), log_));
     env_->UnlockFile(lock).PermitUncheckedError();
     return mended;
   }
 
+  std::string name() const { return options_.name + " " + folder_.path(); }
+
+  Error in_use() const { return {Errc::busy, name() + " is in use by another process"}; }
+
   Error open_error(const rocksdb::Status& status) const {
-    if (is_lock_error(status, folder_)) {
-      return {Errc::busy, detail::phrase::log_database + folder_ + " is in use by another process"};
-    }
-    return with_missing_file(
-        error_of(status, "cannot open " + (detail::phrase::log_database + folder_)));
+    if (is_lock_error(status, folder_.pinned())) return in_use();
+    return with_missing_file(error_of(status, "cannot open " + name()));
   }
 
   // RocksDB reports a missing table as a corruption, and misses a blob file only when it is read.
@@ -433,7 +439,7 @@ class RocksEngine::Impl {
 
   Result<void> written(const rocksdb::Status& status) {
     if (status.ok()) return {};
-    Error error = error_of(status, detail::phrase::log_database + folder_);
+    Error error = error_of(status, name());
     if (error.code == Errc::storage_full) {
       shortage_ = error.detail;
     } else {
@@ -444,7 +450,7 @@ class RocksEngine::Impl {
 
   // RocksDB has no code for most shortages, but its text contains the system's message.
   Error error_of(const rocksdb::Status& status, const std::string& what) const {
-    Error error = storage_error(what + ": " + status.ToString());
+    Error error = storage_error(what + ": " + folder_.shown(status.ToString()));
     if (is_of_a_sync(status)) error.code = Errc::storage_failed;
     if (status.IsCorruption() && error.code != Errc::storage_full) error.code = Errc::corrupt;
     return error;
@@ -459,20 +465,18 @@ class RocksEngine::Impl {
   }
 
   Error read_error(const rocksdb::Status& status, BytesView first, BytesView last) const {
-    Error error = with_missing_file(
-        error_of(status, detail::phrase::log_database + folder_ + ", at " + describe_key(first)));
+    Error error = with_missing_file(error_of(status, name() + ", at " + describe_key(first)));
     if (error.code == Errc::corrupt || error.code == Errc::data_missing) damaged_.add(first, last);
     return error;
   }
 
-  Error refusal() const {
-    return {Errc::storage_failed, detail::phrase::log_database + folder_ + " failed before"};
-  }
+  Error refusal() const { return {Errc::storage_failed, name() + " failed before"}; }
 
   Error not_resumed() const { return {Errc::storage_full, "waiting to go on after: " + shortage_}; }
 
   const RocksOptions options_;
-  const std::string folder_;
+  const OpenFolder folder_;  ///< It outlives all that uses its pinned path.
+  const util::Log log_ = folder_.shown(options_.log);
   const std::unique_ptr<rocksdb::Env> own_env_ =
       make_env(std::make_shared<WalFiles>(with_checked_reads(rocksdb::FileSystem::Default())),
                std::make_shared<CompactionPool>(1));
@@ -480,7 +484,7 @@ class RocksEngine::Impl {
   const Bytes mark_ =
       wal_mark(std::uint64_t{std::random_device{}()} << 32 | std::random_device{}());
   const std::shared_ptr<PacedDeletion> deleting_ =
-      std::make_shared<PacedDeletion>(env_, folder_, growth_per_second);
+      std::make_shared<PacedDeletion>(env_, folder_.pinned(), growth_per_second);
   const std::shared_ptr<ErrorWatch> errors_ = std::make_shared<ErrorWatch>();
   const std::shared_ptr<SyncWatch> syncs_ = std::make_shared<SyncWatch>();
   CurrentWatch watched_env_{env_, syncs_->ends};
@@ -499,8 +503,15 @@ class RocksEngine::Impl {
 };
 
 Result<std::unique_ptr<RocksEngine>> RocksEngine::open(const RocksOptions& options) {
-  auto impl = std::make_unique<Impl>(options);
-  if (const Result<void> opened = impl->open(); !opened) return opened.error();
+  const auto open_folder = options.read_only ? OpenFolder::open : OpenFolder::make;
+  Result<OpenFolder> folder = options.opened ? *options.opened : open_folder(options.folder);
+  if (!folder) return folder.error();
+  std::unique_ptr<Impl> impl;
+  const Result<void> opened = util::with_threads([&] {
+    impl = std::make_unique<Impl>(options, *std::move(folder));
+    return impl->open();
+  });
+  if (!opened) return opened.error();
   return std::unique_ptr<RocksEngine>(new RocksEngine(std::move(impl)));
 }
 

@@ -3,9 +3,11 @@
 
 #include <cstddef>
 #include <memory>
+#include <optional>
 #include <string>
 
 #include "storage/kv_engine.hpp"
+#include "storage/rocks/open_folder.hpp"
 #include "util/log.hpp"
 
 namespace rocksdb {
@@ -18,6 +20,8 @@ namespace raft::storage {
 
 struct RocksOptions {
   std::string folder;  ///< Of the database; made, mode 0700, if it is missing.
+  /// That folder, if the caller has opened it. The engine writes nowhere else.
+  std::optional<OpenFolder> opened;
   /// The size of one memtable; rocks_engine.cpp says how many there are.
   std::size_t write_buffer_bytes = std::size_t{16} << 20;
   /// Shared with other databases; null: a small cache and no manager.
@@ -30,6 +34,7 @@ struct RocksOptions {
   bool read_only = false;
   /// The file system and threads beneath; null: the process's own. Must outlive the engine.
   rocksdb::Env* env = nullptr;
+  std::string name = "log database";  ///< Precedes the folder in errors.
 };
 
 /// Syncs every batch, also without `sync`, so that a power cut can damage only the last one.

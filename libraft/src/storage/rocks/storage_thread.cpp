@@ -1,4 +1,4 @@
-#include "storage/storage_thread.hpp"
+#include "storage/rocks/storage_thread.hpp"
 
 #include <algorithm>
 #include <atomic>
@@ -7,6 +7,8 @@
 #include <thread>
 #include <utility>
 #include <vector>
+
+#include <sys/stat.h>
 
 #include "storage/disk_space.hpp"
 #include "util/mutex.hpp"
@@ -17,6 +19,11 @@ namespace {
 using Clock = std::chrono::steady_clock;
 
 constexpr Duration look_at_space_every = std::chrono::seconds(1);
+
+std::optional<dev_t> device_of(const std::string& folder) {
+  struct stat status {};
+  return ::stat(folder.c_str(), &status) == 0 ? std::optional(status.st_dev) : std::nullopt;
+}
 
 }  // namespace
 
@@ -38,6 +45,15 @@ class StorageThread::Impl {
     KvBatch batch;
     bool sync = false;
     Done done;
+  };
+  /// A store may replace its folder, so its reserve is found by path.
+  struct StoreSpace : DiskSpace {
+    StoreSpace(const std::string& path, std::uint64_t reserve_bytes)
+        : DiskSpace(path, reserve_bytes), device(device_of(path)) {}
+    /// Whether the path leads to another disk than at the start, which must get no write.
+    bool has_changed_disk() const { return device_of(folder()) != device; }
+
+    std::optional<dev_t> device;
   };
   enum class Task { write, look_at_space, end };
 
@@ -67,7 +83,7 @@ class StorageThread::Impl {
   // Used by the thread only.
   std::optional<Error> final_error_;
   DiskSpace space_;
-  std::vector<DiskSpace> stores_;
+  std::vector<StoreSpace> stores_;
   Clock::time_point looked_at_space_;
 
   std::atomic<bool> waits_for_space_{false};
@@ -229,13 +245,15 @@ void StorageThread::Impl::look_at_space(Clock::time_point now) {
     return;
   }
   looked_at_space_ = now;
+  std::vector<DiskSpace*> disks{&space_};
+  for (StoreSpace& store : stores_) {
+    if (!store.has_changed_disk()) disks.push_back(&store);
+  }
   // The thread does not know which disk is full. A disk with space gets its reserve back at once.
   if (is_store_full_.exchange(false)) {
-    space_.give_up_reserve();
-    for (DiskSpace& store : stores_) store.give_up_reserve();
+    for (DiskSpace* const disk : disks) disk->give_up_reserve();
   }
-  space_.restore_reserve();
-  for (DiskSpace& store : stores_) store.restore_reserve();
+  for (DiskSpace* const disk : disks) disk->restore_reserve();
   measure_space();
   engine_.set_space(space());
 }

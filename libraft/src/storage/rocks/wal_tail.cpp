@@ -25,7 +25,7 @@
 // A manifest has the same framing and is checked by the same rules, but its records have no mark.
 // RocksDB may sync several of them at once. If a power cut tears one and spares a later one, the
 // manifest counts as damaged, since a looser rule would hide real damage.
-#include "storage/wal_tail.hpp"
+#include "storage/rocks/wal_tail.hpp"
 
 #include <algorithm>
 #include <bit>
@@ -40,8 +40,8 @@
 
 #include <libraft/bytes.hpp>
 #include "storage/posix.hpp"
-#include "storage/posix_files.hpp"
-#include "storage/synced_ends.hpp"
+#include "storage/rocks/posix_files.hpp"
+#include "storage/rocks/synced_ends.hpp"
 #include "util/crc32c.hpp"
 #include "util/rejoin_advice.hpp"
 
@@ -202,7 +202,7 @@ Result<void> truncate(const std::string& path, std::size_t size) {
     return posix_error(errno, "truncate", path);
   }
   if (::fsync(file.get()) != 0) {
-    return Error{Errc::storage_failed, posix_error(errno, "sync", path).detail};
+    return sync_error(errno, path);
   }
   return {};
 }
