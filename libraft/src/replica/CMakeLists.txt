@@ -1,7 +1,8 @@
 raft_layer(replica TOGETHER SOURCES
   advancing.cpp context.cpp receiving.cpp replica.cpp serial_queue.cpp status.cpp
   bootstrap/beginning.cpp bootstrap/bootstrap.cpp bootstrap/founding.cpp
-  bootstrap/member_search.cpp bootstrap/prior_state.cpp bootstrap/start_context.cpp
+  bootstrap/member_search.cpp bootstrap/prior_state.cpp bootstrap/recovery.cpp
+  bootstrap/start_context.cpp
   host/erasure.cpp host/gatekeeper.cpp host/host.cpp host/options_check.cpp
   lifecycle/first_state.cpp lifecycle/group_phase.cpp lifecycle/machine_runner.cpp
   lifecycle/machine_state.cpp

@@ -70,7 +70,7 @@ void Replica::applied(const std::vector<EntryPtr>& entries, std::vector<Outcome>
   RAFT_ASSERT(entries.size() == outcomes.size());
   for (std::size_t at = 0; at < entries.size(); ++at) {
     const Entry& entry = *entries[at];
-    snapshots_.compaction().applied(entry);
+    snapshots_.applied(entry);
     if (const MembershipPtr* membership = entry.membership())
       membership_applied({entry.index, *membership});
     requests_.applied(entry, outcomes[at]);

@@ -6,7 +6,7 @@
 namespace raft::replica {
 namespace {
 
-core::Options core_options(const Self& self, const GroupOptions& options) {
+core::Options core_options(const Self& self, const TunedOptions& options) {
   core::Options core;
   core.id = self.id;
   core.instance = self.instance;
@@ -14,6 +14,7 @@ core::Options core_options(const Self& self, const GroupOptions& options) {
   core.seed = self.seed;
   core.timing = options.timing;
   core.limits = options.limits;
+  core.tuning = options.tuning;
   core.pre_vote = options.pre_vote;
   core.check_quorum = options.check_quorum;
   core.lease_reads = options.lease_reads;
@@ -41,7 +42,7 @@ void log_dated_gap(const util::Log& log, const std::string& cause, Duration gap)
   }
 }
 
-Context::Context(Self own, GroupOptions chosen, Ports given, RecoveredLog recovered,
+Context::Context(Self own, TunedOptions chosen, Ports given, RecoveredLog recovered,
                  std::unique_ptr<Machine> state, lifecycle::FirstState& first,
                  lifecycle::MachineRunner::Listener& listener)
     : self(std::move(own)),

@@ -17,6 +17,7 @@
 #include "replica/lifecycle/machine_runner.hpp"
 #include "replica/requests/leader_clock.hpp"
 #include "replica/serial_queue.hpp"
+#include "replica/tuned_options.hpp"
 
 namespace raft::replica {
 
@@ -55,7 +56,7 @@ struct UnfitSnapshot {
 /// replica has failed, is healing or is stopping, instead of keeping their own flags. The answers
 /// are derived from MachineState and GroupPhase.
 struct Context {
-  Context(Self own, GroupOptions chosen, Ports given, RecoveredLog recovered,
+  Context(Self own, TunedOptions chosen, Ports given, RecoveredLog recovered,
           std::unique_ptr<Machine> state, lifecycle::FirstState& first,
           lifecycle::MachineRunner::Listener& listener);
 
@@ -110,7 +111,7 @@ struct Context {
   }
 
   const Self self;
-  const GroupOptions options;
+  const TunedOptions options;
   const Ports ports;
   core::Core core;
   SerialQueue files_queue;  ///< Runs every job that changes snapshot files or marker files.

@@ -39,7 +39,7 @@ std::string reason_of(const core::Handover& handover) {
 
 }  // namespace
 
-Result<std::unique_ptr<Replica>> Replica::open(const Self& self, const GroupOptions& options,
+Result<std::unique_ptr<Replica>> Replica::open(const Self& self, const TunedOptions& options,
                                                RecoveredLog recovered, StateMachine& machine,
                                                const Ports& ports,
                                                const util::ProgressLog& progress) {
@@ -59,19 +59,18 @@ Result<std::unique_ptr<Replica>> Replica::open(const Self& self, const GroupOpti
                                               applied, *std::move(first), ports));
 }
 
-Replica::Replica(const Self& self, const GroupOptions& options, RecoveredLog recovered,
+Replica::Replica(const Self& self, const TunedOptions& options, RecoveredLog recovered,
                  std::unique_ptr<Machine> machine, const SnapshotMeta& applied,
                  lifecycle::FirstState first, const Ports& ports)
     : context_(self, options, ports, std::move(recovered), std::move(machine), first, *this),
       versions_(self.id, self.instance, options, ports.transport, context_.connected),
       sleep_(context_, versions_, [this](Instant now) { return is_quiet(now); }),
-      requests_(context_, sleep_, [this] { return repair_.refusal_without_state(); }),
+      requests_(context_, versions_, sleep_, [this] { return repair_.refusal_without_state(); }),
       snapshots_(context_, requests_, first,
                  [this](const core::SnapshotWanted& wanted, const Result<void>& result) {
                    repair_.snapshot_ended(wanted, result);
                  }),
       repair_(context_, sleep_, requests_, snapshots_, standing_of(first.marks)) {
-  if (!options.founding.initial_members.empty()) core_.leave_term_of_erasure();
   core_.set_date(ports.driver.date(), core_.now());
   context_.applied = applied.last.index;
   context_.applied_membership = applied.membership;
@@ -219,7 +218,7 @@ void Replica::tell_trouble(Instant now) {
   if (trouble.empty()) trouble = snapshots_.stuck_peers();
   Duration patience = context_.is_healing() ? stuck : Duration{0};
   if (trouble.empty() && core_.is_leader()) {
-    trouble = core_.change_waits_for();
+    trouble = describe(core_.change_waits_for());
     patience = 2 * context_.options.timing.election_timeout;  // New nodes must connect first.
   }
   if (trouble.empty()) return tell_trouble_at_.reset();

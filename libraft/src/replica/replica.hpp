@@ -29,7 +29,7 @@ class Replica final : lifecycle::MachineRunner::Listener {
   /// Restores the machine to the state on disk, then creates the replica. Blocks. Errors: corrupt,
   /// data_missing, newer_format, storage_failed, invalid_argument (options), and those of the
   /// machine; the detail says what to do.
-  static Result<std::unique_ptr<Replica>> open(const Self& self, const GroupOptions& options,
+  static Result<std::unique_ptr<Replica>> open(const Self& self, const TunedOptions& options,
                                                RecoveredLog recovered, StateMachine& machine,
                                                const Ports& ports,
                                                const util::ProgressLog& progress = {});
@@ -114,7 +114,7 @@ class Replica final : lifecycle::MachineRunner::Listener {
   bool is_idle() const;
 
  private:
-  Replica(const Self& self, const GroupOptions& options, RecoveredLog recovered,
+  Replica(const Self& self, const TunedOptions& options, RecoveredLog recovered,
           std::unique_ptr<Machine> machine, const SnapshotMeta& applied,
           lifecycle::FirstState first, const Ports& ports);
 
@@ -154,7 +154,9 @@ class Replica final : lifecycle::MachineRunner::Listener {
   void machine_reached(Index index);
 
   // status.cpp
+  void add_replication(Status& status, Instant now) const;
   void add_health(Status& status, Instant now) const;
+  bool is_silent(const MemberStatus& member) const;
 
   Context context_;
   core::Core& core_ = context_.core;

@@ -1,13 +1,17 @@
 // Builds a replica's Status, including the health of the group's members.
 #include <algorithm>
+#include <chrono>
 #include <tuple>
 #include <utility>
 
+#include "core/describe.hpp"
 #include "core/quorum.hpp"
 #include "replica/replica.hpp"
 
 namespace raft::replica {
 namespace {
+
+constexpr Duration silent_after = std::chrono::seconds(3);
 
 using Healths = std::map<NodeId, MemberHealth>;
 
@@ -42,6 +46,14 @@ void find_slow(Healths& all, const Membership& membership, Duration election_tim
   }
 }
 
+MemberState state_of(const std::optional<MemberHealth>& health) {
+  if (!health) return MemberState::unknown;
+  if (health->is_healing) return MemberState::healing;
+  if (health->is_restoring) return MemberState::restoring;
+  if (health->is_short) return MemberState::storage_full;
+  return health->is_slow ? MemberState::slow : MemberState::ok;
+}
+
 }  // namespace
 
 Status Replica::status() const {
@@ -68,9 +80,9 @@ Status Replica::status() const {
   status.is_removed = core_.removed() || (status.failure && status.failure->code == Errc::removed);
   status.shortage = context_.shortage();
   status.version = core_.log().membership_at(core_.commit()).membership->version;
-  status.member_versions = versions_.of_members(*status.membership.membership);
+  status.members = versions_.of_members(*status.membership.membership);
   status.version_waits_for = versions_.waits_for(*status.membership.membership);
-  if (!context_.has_failed()) status.change_waits_for = core_.change_waits_for();
+  if (!context_.has_failed()) status.change_waits_for = describe(core_.change_waits_for());
   std::tie(status.voters_reached, status.voters_needed) = context_.voters_in_reach();
   status.pending_proposals = requests_.callers().writes();
   status.pending_reads = requests_.callers().reads();
@@ -84,31 +96,55 @@ Status Replica::status() const {
   status.oldest_session = context_.machine.oldest_session();
   status.comparison = repair_.comparisons().last(now);
   status.damage = repair_.damage();
+  status.healing_step = repair_.healing_step();
   status.counters.lease_reads = core_.lease_reads();
-  if (const core::Leader* leader = context_.has_failed() ? nullptr : core_.leader_state()) {
-    for (const auto& [id, peer] : leader->peers) {
-      PeerStatus view;
-      view.id = id;
-      view.match = peer.match;
-      view.since_contact = awake_at - peer.last_heard;
-      view.is_silent = peer.is_silent(awake_at, context_.options.timing.election_timeout);
-      view.round_trip = peer.round_trip;
-      view.receiving_snapshot = peer.state == core::Progress::State::snapshot;
-      view.snapshot_failed = peer.snapshot_failures > 0;
-      if (const auto found = snapshots_.sender().transfers().find(id);
-          found != snapshots_.sender().transfers().end()) {
-        view.snapshot_bytes_sent = found->second.bytes_sent;
-        view.snapshot_bytes_total = found->second.bytes_total;
-      }
-      status.peers.push_back(view);
-    }
+  if (!context_.has_failed()) {
+    add_replication(status, awake_at);
+    add_health(status, awake_at);
   }
-  add_health(status, awake_at);
+  for (MemberStatus& member : status.members) {
+    member.state = is_silent(member) ? MemberState::silent : state_of(member.health);
+  }
   return status;
 }
 
+void Replica::add_replication(Status& status, Instant now) const {
+  const core::Leader* const leader = core_.leader_state();
+  if (leader == nullptr) return;
+  const auto& transfers = snapshots_.sender().transfers();
+  for (MemberStatus& member : status.members) {
+    const auto found = leader->peers.find(member.id);
+    if (found == leader->peers.end()) continue;
+    const core::Progress& peer = found->second;
+    Replication& view = member.replication.emplace();
+    view.match = peer.match;
+    view.since_contact = now - peer.last_heard;
+    view.is_overdue = peer.is_silent(now, context_.options.timing.election_timeout);
+    view.round_trip = peer.round_trip;
+    view.receiving_snapshot = peer.state == core::Progress::State::snapshot;
+    view.snapshot_failed = peer.snapshot_failures > 0;
+    if (const auto transfer = transfers.find(member.id); transfer != transfers.end()) {
+      view.snapshot_bytes_sent = transfer->second.bytes_sent;
+      view.snapshot_bytes_total = transfer->second.bytes_total;
+    }
+  }
+}
+
+/// A leader goes by its last contact with the member, and a follower by its probes.
+bool Replica::is_silent(const MemberStatus& member) const {
+  if (member.id == core_.id()) return false;
+  if (!context_.ports.transport.is_connected(member.id)) return true;
+  if (!member.replication) return versions_.is_silent(member.id);
+  // The time since the last contact stands still while a group sleeps. So a member that the leader
+  // has given up is silent then, and does not cease to be when the group wakes.
+  const bool has_slept =
+      is_asleep() || context_.ports.driver.now() < core_.leader_state()->waking_until;
+  return member.replication->since_contact > silent_after ||
+         (has_slept && member.replication->is_overdue);
+}
+
 void Replica::add_health(Status& status, Instant now) const {
-  if (context_.has_failed() || status.member_versions.empty()) return;
+  if (status.members.empty()) return;
   Healths all;
   add_if_known(all, core_.id(), core_.health(), status.shortage.has_value());
   if (const core::Leader* leader = core_.leader_state()) {
@@ -123,11 +159,9 @@ void Replica::add_health(Status& status, Instant now) const {
     }
   }
   find_slow(all, *status.membership.membership, context_.options.timing.election_timeout);
-  const auto fill = [&](auto& member) {
+  for (MemberStatus& member : status.members) {
     if (const auto found = all.find(member.id); found != all.end()) member.health = found->second;
-  };
-  std::ranges::for_each(status.peers, fill);
-  std::ranges::for_each(status.member_versions, fill);
+  }
 }
 
 }  // namespace raft::replica

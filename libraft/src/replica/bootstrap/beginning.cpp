@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include <libraft/detail/phrases.hpp>
+#include "replica/bootstrap/recovery.hpp"
 #include "replica/host/erasure.hpp"
 #include "replica/members/admission.hpp"
 
@@ -11,7 +11,7 @@ namespace raft::replica {
 namespace {
 
 /// Comes before the seeds, if any, while the node waits until a member adds it.
-const std::string waits_to_be_added = "wait";
+const std::string wait_marker = "wait";
 
 bool is_empty(const RecoveredLog& log) {
   return log.last.value == 0 && (log.hard_state == HardState{} || log.hard_state.erased);
@@ -22,10 +22,24 @@ void warn_of_unused_backup(const GroupOptions& options, const util::Log& log, co
   RAFT_LOG(log, warning, "the backup " + options.founding.backup + " is not restored: " + reason);
 }
 
-constexpr const char* warning_of_reused_id =
-    "this node has erased the group, and now starts it with a list of members; if it is meant to "
-    "be "
-    "a new group, give it a new id, or the old group's data may return in it";
+/// Refuses a bootstrap that would create a second group beside the one that is meant.
+Result<void> check_bootstrap(const GroupOptions& options, NodeId id, const RecoveredLog& nothing) {
+  const Founding& founding = options.founding;
+  const auto is_other = [id](const InitialMember& member) { return member.id != id; };
+  if (founding.bootstrap && (founding.wait_to_be_added || !founding.join.empty())) {
+    return Error{Errc::invalid_argument,
+                 "the options say both to bootstrap a cluster and to join one: choose one of them"};
+  }
+  if (founding.bootstrap && std::ranges::any_of(founding.initial_members, is_other)) {
+    return Error{Errc::invalid_argument,
+                 "the options say to bootstrap alone, but name other members: remove "
+                 "bootstrap_alone(), or each node would create a cluster of its own"};
+  }
+  if (!nothing.hard_state.erased) return {};
+  return Error{Errc::conflict, "group " + to_string(options.group) +
+                                   " was erased on this node and may live on elsewhere: join it, "
+                                   "or create a group with another id"};
+}
 
 }  // namespace
 
@@ -58,7 +72,11 @@ Result<std::optional<RecoveredLog>> Beginning::open(const util::ProgressLog& pro
              "this node is a member already, so it neither creates nor joins a cluster");
   }
   warn_of_unused_backup(options_, ports_.log, "the data directory holds a member already");
-  if (!still_joins) state_.emplace<Started>();
+  if (still_joins) return std::optional(*std::move(recovered));
+  if (const auto finished = finish_recovery(start_, *recovered, progress); !finished) {
+    return finished.error();
+  }
+  state_.emplace<Started>();
   return std::optional(*std::move(recovered));
 }
 
@@ -67,16 +85,19 @@ Result<std::optional<RecoveredLog>> Beginning::begin(RecoveredLog nothing) {
   const Founding& founding = options_.founding;
   bootstrap_.listen_first();
   std::vector<std::string> seeds = founding.join;
-  if (founding.wait_to_be_added) seeds = {waits_to_be_added};
-  const bool founds = founding.bootstrap || !founding.initial_members.empty();
+  if (founding.wait_to_be_added) seeds = {wait_marker};
+  // A way to join goes before the list, which a program may give to all its nodes.
+  const bool founds = founding.bootstrap || (seeds.empty() && !founding.initial_members.empty());
   if (founds && start_.is_joining_known_cluster()) {
     RAFT_LOG(ports_.log, info, "this node is joining a cluster, so it creates none");
   } else if (founds) {
-    if (nothing.hard_state.erased) RAFT_LOG(ports_.log, warning, warning_of_reused_id);
+    if (const auto meant = check_bootstrap(options_, start_.self().id, nothing); !meant) {
+      return meant.error();
+    }
     Result<std::optional<RecoveredLog>> log = bootstrap_.begin(nothing);
     if (log && *log) state_.emplace<Started>();
     if (!log || *log || bootstrap_.is_founder()) return log;
-    seeds = {waits_to_be_added};
+    seeds = {wait_marker};
   }
   if (const auto fits = start_.check_machine(nothing, false); !fits) return fits.error();
   warn_of_unused_backup(options_, ports_.log,
@@ -118,7 +139,7 @@ void Beginning::opened() {
   const auto identity = ports_.identity.identity();
   const auto seeds = identity->joining.find(options_.group);
   if (seeds == identity->joining.end()) return;
-  if (seeds->second.front() != waits_to_be_added) {
+  if (seeds->second.front() != wait_marker) {
     const Duration timeout = options_.founding.join_timeout;
     state_.emplace<Joiner>(seeds->second, start_.self(), identity->boot,
                            timeout == Duration{0} ? never : after(ports_.driver.now(), timeout),
@@ -223,12 +244,12 @@ void Beginning::stop_asking_if_answered() {
   if (!std::holds_alternative<Waiting>(state_) || start_.is_writing() || start_.failure()) return;
   const auto identity = ports_.identity.identity();
   const auto seeds = identity->joining.find(options_.group);
-  if (seeds == identity->joining.end() || seeds->second.front() == waits_to_be_added) return;
+  if (seeds == identity->joining.end() || seeds->second.front() == wait_marker) return;
   start_.write<void>(
       [this] {
         return ports_.identity.change_identity([this](storage::Identity& own) {
           std::vector<std::string>& stored = own.joining.at(options_.group);
-          stored.insert(stored.begin(), waits_to_be_added);
+          stored.insert(stored.begin(), wait_marker);
         });
       },
       [this](const Result<void>& written) {
@@ -269,8 +290,11 @@ std::string Beginning::waiting_for() const {
   if (bootstrap_.is_active()) return bootstrap_.waiting_for();
   if (leader_) return "node " + to_string(leader_) + ", the leader, to send the cluster's data";
   if (is_joining()) return "a member to add this node: " + std::get<Joiner>(state_).last_answer();
-  return std::string("a member to add this node and") + detail::phrase::to_reach_it_at +
-         start_.home.address;
+  return "a member to add this node and to reach it at " + start_.home.address;
+}
+
+bool Beginning::waits_to_be_added() const {
+  return !start_.failure() && is_outside() && !bootstrap_.is_active() && !leader_ && !is_joining();
 }
 
 void Beginning::tell_waiting() {

@@ -51,6 +51,8 @@ class Beginning {
   bool follows(const Hello& caller) const;
   /// What this node waits for before it takes part in the group; empty once it does.
   std::string waiting_for() const;
+  /// See Status::waits_to_be_added.
+  bool waits_to_be_added() const;
 
  private:
   /// The node waits for the bootstrap, or for the committed entry that makes it a member.

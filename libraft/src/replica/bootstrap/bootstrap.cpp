@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include <libraft/detail/phrases.hpp>
+#include "protocol/phrases.hpp"
 #include "storage/boot_mark.hpp"
 
 namespace raft::replica {
@@ -306,7 +306,7 @@ void Bootstrap::answered_claim(const Introduction& introduction) {
   // - `conflict`, during a bootstrap: this node is not a member of the peer's cluster. Yet that
   //   cluster tries to reach this node, so creating a new cluster here is probably a mistake.
   if (error == Errc::id_taken || (gathering_ && error == Errc::conflict)) {
-    return start_.fail({error, reply.detail});
+    return start_.fail(error_in(reply));
   }
   if (!gathering_) return;
   // If the peer replied that this node is not a member, this node has already failed above. The
@@ -317,10 +317,11 @@ void Bootstrap::answered_claim(const Introduction& introduction) {
   if (!is_founder()) {
     if (reply.error == 0 && may_belong_to(theirs)) events_.claimed(theirs);
   } else if (has_log_of(introduction.peer, options_.group)) {
-    start_.fail(
-        {Errc::conflict, "node " + to_string(start_.self().id) +
-                             detail::phrase::belongs_to_cluster + to_string(theirs) +
-                             ", whose data it lacks: it may join that, but not create another"});
+    start_.fail({Errc::conflict,
+                 "node " + to_string(start_.self().id) + phrase::belongs_to_cluster +
+                     to_string(theirs) +
+                     ", whose data it lacks: it may join that, but not create another",
+                 Cause::cluster_exists});
   }
 }
 
@@ -354,16 +355,15 @@ Result<void> Bootstrap::answer(const FoundingRequest& request, NodeId from, cons
                               ? committed.find(from)
                               : core.membership().membership->find(from);
     if (named == nullptr) {
-      return Error{Errc::conflict, own + detail::phrase::belongs_to_cluster +
-                                       to_string(identity->cluster) + ", of which " + other +
+      return Error{Errc::conflict, own + phrase::belongs_to_cluster + to_string(identity->cluster) +
+                                       ", of which " + other +
                                        " is no member: it may join that, but not create another"};
     }
     if (named->instance != request.instance) return Error{Errc::id_taken, id_is_taken(*named)};
     if (!is_from_founder) return {};
     // The requester is already a member, yet wants to create the group, so it must have erased its
     // replica. Refuse, because another bootstrap would give the group a second, conflicting log.
-    return Error{Errc::not_leader,
-                 own + " still has the group: erase it there too, or let " + other + " join it"};
+    return Error{Errc::not_leader, own + " still has the group: let " + other + " join it"};
   }
   // A joining node refuses to take part in a bootstrap. The error is retryable, because the refusal
   // does not prove that the requester is misconfigured. For example, this node may have

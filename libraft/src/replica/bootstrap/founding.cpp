@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include <libraft/detail/phrases.hpp>
+#include "protocol/phrases.hpp"
 #include "replica/members/versions.hpp"
 #include "util/assert.hpp"
 
@@ -98,8 +98,7 @@ Joiner::Outcome Joiner::answered(const Result<ServiceReply>& reply, Instant now)
     not_before_ = now + pause_between_tries;
     return Joined{reply->cluster};
   }
-  const auto code = reply ? static_cast<Errc>(reply->error) : reply.code();
-  const std::string& detail = reply ? reply->detail : reply.error().detail;
+  const auto [code, detail, cause] = reply ? error_in(*reply) : reply.error();
   last_answer_ = detail.empty() ? message(code) : detail;
   if (code == Errc::id_taken || code == Errc::invalid_argument || code == Errc::newer_format) {
     return Error{code, last_answer_};
@@ -110,13 +109,12 @@ Joiner::Outcome Joiner::answered(const Result<ServiceReply>& reply, Instant now)
                        : "a member names the leader at " + reply->leader_address;
   }
   if (code != Errc::not_leader && (reply || has_asked_leader)) {
-    leaders_answer_ = last_answer_;
+    leaders_answer_ = {code, last_answer_, cause};
     leaders_answer_until_ = turn_ + seeds_.size();
   }
   if (now >= give_up_) {
-    return Error{Errc::timed_out,
-                 "this node failed to join: " +
-                     (turn_ <= leaders_answer_until_ ? leaders_answer_ : last_answer_)};
+    const Error why = turn_ <= leaders_answer_until_ ? leaders_answer_ : Error{code, last_answer_};
+    return Error{Errc::timed_out, "this node failed to join: " + why.detail, why.cause};
   }
   if (reply && code == Errc::not_leader && !reply->leader_address.empty()) {
     leader_ = reply->leader_address;  // Without a pause, since the leader is known.
@@ -186,15 +184,16 @@ Result<void> Gathering::judge(const Introduction& introduction, ClusterId own) {
                      " instead of node " + to_string(asked.id)};
   }
   if (introduction.reply && introduction.reply->error != 0) {
-    return Error{static_cast<Errc>(introduction.reply->error), introduction.reply->detail};
+    return error_in(*introduction.reply);
   }
   // The cluster may be founded already when another node than the founder hears of it.
   if (!is_founder()) return {};
   const ClusterId ours = own ? own : cluster_;
   if (const ClusterId theirs = cluster_in(introduction); ours && theirs && theirs != ours) {
-    return Error{Errc::conflict, "node " + to_string(asked.id) +
-                                     detail::phrase::belongs_to_cluster + to_string(theirs) +
-                                     ", not to " + to_string(ours)};
+    return Error{Errc::conflict,
+                 "node " + to_string(asked.id) + phrase::belongs_to_cluster + to_string(theirs) +
+                     ", not to " + to_string(ours),
+                 Cause::cluster_exists};
   }
   return {};
 }

@@ -77,7 +77,7 @@ class Joiner {
   Instant not_before_{};
   std::string last_answer_;
   /// Why the leader last refused or was not reached. It explains more than a seed's answer does.
-  std::string leaders_answer_;
+  Error leaders_answer_;
   std::size_t leaders_answer_until_ = 0;  ///< The turn by which each seed was asked again.
 };
 

@@ -1,9 +1,9 @@
 #include "replica/bootstrap/prior_state.hpp"
 
-#include <libraft/detail/phrases.hpp>
 #include "replica/bootstrap/founding.hpp"
 #include "replica/machine/guarded.hpp"
 #include "replica/machine/machine.hpp"
+#include "util/phrases.hpp"
 
 namespace raft::replica {
 namespace {
@@ -39,6 +39,7 @@ Result<void> check_durable(const DurableStateMachine& machine, const RecoveredLo
 
 Result<void> check_prior_state(StateMachine& machine, const RecoveredLog& log,
                                const Founding& founding, bool founds) {
+  if (auto unused = Machine::check_unused(machine); !unused) return unused;
   if (founding.from_store && !founding.backup.empty()) {
     return Error{Errc::invalid_argument,
                  "founding.from_store and founding.backup exclude each other"};
@@ -48,7 +49,7 @@ Result<void> check_prior_state(StateMachine& machine, const RecoveredLog& log,
     return Error{Errc::invalid_argument, "founding.from_store needs a DurableStateMachine"};
   }
   if (durable == nullptr || (founds && founding.from_store)) return {};
-  return guarded(Errc::machine_failed, detail::phrase::state_machine,
+  return guarded(Errc::machine_failed, phrase::state_machine,
                  [&] { return check_durable(*durable, log, founding, founds); });
 }
 

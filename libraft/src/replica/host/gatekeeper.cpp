@@ -4,7 +4,7 @@
 #include <string>
 #include <utility>
 
-#include <libraft/detail/phrases.hpp>
+#include "protocol/phrases.hpp"
 #include "replica/bootstrap/founding.hpp"
 #include "replica/replica.hpp"
 
@@ -137,8 +137,8 @@ std::optional<Refused> Gatekeeper::judge(const Hello& hello, const storage::Iden
     return Refused{Refusal::wrong_cluster,
                    {},
                    {},
-                   detail::phrase::this_is_cluster + to_string(own.cluster) + ", not " +
-                       (hello.cluster ? to_string(hello.cluster) : detail::phrase::no_cluster)};
+                   phrase::this_is_cluster + to_string(own.cluster) + ", not " +
+                       (hello.cluster ? to_string(hello.cluster) : phrase::no_cluster)};
   }
   const auto found = seen_.find({hello.node, hello.instance});
   const Seen seen = found == seen_.end() ? Seen{} : found->second;

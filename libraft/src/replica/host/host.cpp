@@ -72,7 +72,7 @@ bool is_departing(const core::Core& core) {
 
 // --- one group ---
 
-HostedGroup::HostedGroup(Host& host, const GroupOptions& options, const Parts& parts)
+HostedGroup::HostedGroup(Host& host, const TunedOptions& options, const Parts& parts)
     : host_(host),
       options_(options),
       parts_(parts),
@@ -136,6 +136,7 @@ Status HostedGroup::status() const {
   }
   status.waiting_for = restores_founding_ && !failure() ? "the state with which the cluster begins"
                                                         : beginning_.waiting_for();
+  status.waits_to_be_added = !restores_founding_ && beginning_.waits_to_be_added();
   return status;
 }
 

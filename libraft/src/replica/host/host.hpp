@@ -46,13 +46,13 @@ class HostedGroup final {
 
   using Phase = lifecycle::GroupPhase::Phase;
 
-  HostedGroup(Host& host, const GroupOptions& options, const Parts& parts);
+  HostedGroup(Host& host, const TunedOptions& options, const Parts& parts);
 
   /// Recovers the log, or founds or joins as the options say. Blocks.
   Result<void> open();
 
   GroupId id() const { return options_.group; }
-  const GroupOptions& options() const { return options_; }
+  const TunedOptions& options() const { return options_; }
   /// For all steps of the group's start.
   const util::ProgressLog& progress() const { return progress_; }
   /// Null while a founder waits for the others to agree.
@@ -99,7 +99,7 @@ class HostedGroup final {
   void report_replay();
 
   Host& host_;
-  const GroupOptions options_;
+  const TunedOptions options_;
   const Parts parts_;
   const util::ProgressLog progress_;
   lifecycle::GroupPhase phase_;

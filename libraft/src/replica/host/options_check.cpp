@@ -12,14 +12,14 @@ namespace {
 
 Error invalid(const std::string& what) { return {Errc::invalid_argument, what}; }
 
-Result<void> check_timing(const Timing& timing) {
+Result<void> check_timing(const Timing& timing, const core::Tuning& tuning) {
   if (timing.tick <= Duration{0} || timing.heartbeat < timing.tick ||
       timing.election_timeout < 3 * timing.heartbeat ||
       timing.election_timeout > core::lease_asked_max) {
     return invalid("timing: tick <= heartbeat, 3 heartbeats <= election timeout <= 1 minute");
   }
-  if (timing.snapshot_retry <= Duration{0} || timing.snapshot_patience < timing.snapshot_retry ||
-      timing.snapshot_patience > std::chrono::hours(24)) {
+  if (tuning.snapshot_retry <= Duration{0} || tuning.snapshot_patience < tuning.snapshot_retry ||
+      tuning.snapshot_patience > std::chrono::hours(24)) {
     return invalid("timing: 0 < snapshot retry <= snapshot patience <= 1 day");
   }
   return {};
@@ -32,20 +32,20 @@ Result<void> between(const char* name, std::size_t value, std::size_t min, std::
 }
 
 /// Appends in flight must leave room for other messages in a connection's send queue.
-Result<void> check_limits(const Limits& limits) {
+Result<void> check_limits(const Limits& limits, const core::Tuning& tuning) {
   constexpr std::size_t inflight_max = send_queue_bytes_max / 2;
   constexpr std::size_t any = ~std::size_t{0};
   for (const Result<void>& checked :
        {between("command_bytes_max", limits.command_bytes_max, 0, content_bytes_max),
-        between("append_bytes_max", limits.append_bytes_max, 0, content_bytes_max),
-        between("inflight_bytes_max", limits.inflight_bytes_max, 1, inflight_max),
-        between("inflight_appends_max", limits.inflight_appends_max, 1, any),
+        between("append_bytes_max", tuning.append_bytes_max, 0, content_bytes_max),
+        between("inflight_bytes_max", tuning.inflight_bytes_max, 1, inflight_max),
+        between("inflight_appends_max", tuning.inflight_appends_max, 1, any),
         between("uncommitted_bytes_max", limits.uncommitted_bytes_max, 1, any),
-        between("apply_bytes_max", limits.apply_bytes_max, 1, any),
+        between("apply_bytes_max", tuning.apply_bytes_max, 1, any),
         between("pending_proposals_max", limits.pending_proposals_max, 1, any),
-        between("pending_reads_max", limits.pending_reads_max, 1, any),
-        between("snapshot_chunk_bytes", limits.snapshot_chunk_bytes, 1, chunk_bytes_max),
-        between("snapshot_window_bytes", limits.snapshot_window_bytes.value_or(0), 0,
+        between("pending_reads_max", tuning.pending_reads_max, 1, any),
+        between("snapshot_chunk_bytes", tuning.snapshot_chunk_bytes, 1, chunk_bytes_max),
+        between("snapshot_window_bytes", tuning.snapshot_window_bytes.value_or(0), 0,
                 std::size_t{1} << 30)}) {
     if (!checked) return checked;
   }
@@ -73,7 +73,7 @@ Result<void> check_member(const std::string& name, const std::string& address,
 
 }  // namespace
 
-Result<void> check(const GroupOptions& options) {
+Result<void> check(const TunedOptions& options) {
   if (options.lease_reads && !options.check_quorum) {
     return invalid("lease_reads need check_quorum");
   }
@@ -87,8 +87,8 @@ Result<void> check(const GroupOptions& options) {
   if (options.integrity.compare_bytes_per_second == 0) {
     return invalid("integrity.compare_bytes_per_second is 0");
   }
-  if (const auto checked = check_timing(options.timing); !checked) return checked;
-  if (const auto checked = check_limits(options.limits); !checked) return checked;
+  if (const auto checked = check_timing(options.timing, options.tuning); !checked) return checked;
+  if (const auto checked = check_limits(options.limits, options.tuning); !checked) return checked;
   if (const auto checked = check_retention(options.retention); !checked) return checked;
   if (const auto checked = check_member("", {}, options.attributes); !checked) return checked;
   if (options.founding.initial_members.size() > members_max) {

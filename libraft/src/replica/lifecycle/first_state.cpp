@@ -154,7 +154,8 @@ Result<FirstState> first_state(Machine& machine, const RecoveredLog& log,
   Error why = loaded ? Error{Errc::corrupt,
                              "a comparison has found that the state differs from "
                              "the majority's (" +
-                                 files.path_of(StateMark::differs) + ")"}
+                                 files.path_of(StateMark::differs) + ")",
+                             Cause::state_differs}
                      : loaded.error();
   const MembershipPtr& in_force =
       (log.memberships.empty() ? log.base.membership : log.memberships.back()).membership;

@@ -76,6 +76,9 @@ class MachineRunner {
   Duration oldest_session() const { return machine_->oldest_session(); }
   std::optional<LogTime> next_deadline() const { return machine_->next_deadline(); }
   std::uint32_t deadline_version() const { return machine_->deadline_version(); }
+  Result<std::uint32_t> version_of(BytesView command) const {
+    return machine_->version_of(command);
+  }
   /// Call this only from within a read's callback.
   Result<Capture> capture_for_backup();
   /// Returns the index of the last applied entry. Call this only from within a read's callback.

@@ -4,8 +4,8 @@
 #include <exception>
 #include <string>
 
-#include <libraft/detail/phrases.hpp>
 #include <libraft/error.hpp>
+#include "util/phrases.hpp"
 
 namespace raft::replica {
 
@@ -15,9 +15,9 @@ auto guarded(Errc code, const char* who, Call call) -> decltype(call()) {
   try {
     return call();
   } catch (const std::exception& error) {
-    return Error{code, std::string(who) + detail::phrase::threw + ": " + error.what()};
+    return Error{code, std::string(who) + phrase::threw + ": " + error.what()};
   } catch (...) {
-    return Error{code, std::string(who) + detail::phrase::threw};
+    return Error{code, std::string(who) + phrase::threw};
   }
 }
 

@@ -5,11 +5,11 @@
 #include <utility>
 
 #include <libraft/bytes.hpp>
-#include <libraft/detail/phrases.hpp>
 #include "protocol/encoding.hpp"
 #include "protocol/features.hpp"
 #include "replica/machine/guarded.hpp"
 #include "util/assert.hpp"
+#include "util/phrases.hpp"
 #include "util/printable.hpp"
 
 namespace raft::replica {
@@ -40,19 +40,33 @@ MetaRecord membership_record(const SnapshotMeta& applied) {
   return {versioned_membership_key, static_cast<char>(format) + value};
 }
 
-Error newer_than_machine(const NewerFormat& what) {
-  return {Errc::newer_format,
-          std::string("the state machine does not know ") + what.what() +
-              "; a newer version wrote it, and the data is intact: start the newer release"};
+std::string shown_command(BytesView command) {
+  return "command \"" + util::printable(command, shown_bytes_max) + "\"";
+}
+
+/// A NewerFormat from apply(). Unlike a snapshot, a command may be one that no release knows.
+struct UnknownCommand final : NewerFormat {
+  using NewerFormat::NewerFormat;
+};
+
+Error unknown_to_machine(const NewerFormat& what, const char* advice) {
+  return {Errc::newer_format, std::string("the state machine does not know ") + what.what() +
+                                  "; the data is intact. " + advice};
 }
 
 template <class Call>
 auto guarded_machine(Call call) -> decltype(call()) {
-  return guarded(Errc::machine_failed, detail::phrase::state_machine, [&]() -> decltype(call()) {
+  return guarded(Errc::machine_failed, phrase::state_machine, [&]() -> decltype(call()) {
     try {
       return call();
+    } catch (const UnknownCommand& what) {
+      return unknown_to_machine(
+          what,
+          "If a newer release has this command, start that release. If none has, it was proposed "
+          "by mistake: let apply() reply to this command, let known_commands() refuse it, and "
+          "restart all nodes");
     } catch (const NewerFormat& what) {
-      return newer_than_machine(what);
+      return unknown_to_machine(what, "A newer version wrote it: start the newer release");
     }
   });
 }
@@ -80,6 +94,22 @@ Machine::Machine(StateMachine& machine)
   applied_.membership.membership = no_membership();
 }
 
+Result<void> Machine::check_unused(const StateMachine& machine) {
+  if (!machine.is_used_) return {};
+  return Error{Errc::invalid_argument,
+               "this state machine has run before, and would apply commands twice: give each start "
+               "a new object"};
+}
+
+Result<std::uint32_t> Machine::version_of(BytesView command) const {
+  return guarded(Errc::invalid_argument, "the state machine's check of the command",
+                 [&]() -> Result<std::uint32_t> {
+                   if (const auto version = known_.version_of(command)) return *version;
+                   return Error{Errc::invalid_argument,
+                                "the state machine does not know the " + shown_command(command)};
+                 });
+}
+
 Result<Index> Machine::durable_index() const {
   if (!durable_) return Index{};
   return guarded_machine([&]() -> Result<Index> { return durable_->durable_index(); });
@@ -102,8 +132,9 @@ std::optional<Error> Machine::damage() const {
 }
 
 Result<void> Machine::load() {
-  if (!durable_) return {};
   return guarded_machine([&]() -> Result<void> {
+    known_ = machine_.known_commands();
+    if (!durable_) return {};
     const auto records = durable_->load_meta();
     if (!records) return records.error();
     for (const MetaRecord& record : *records) {
@@ -158,6 +189,7 @@ void Machine::publish_deadline() {
 }
 
 void Machine::tell_time(const Entry& entry) {
+  machine_.is_used_ = true;
   with_place(
       [&] {
         machine_.on_time({entry.index, entry.term, entry.time, {}, version()});
@@ -211,11 +243,13 @@ Result<Bytes> Machine::execute(const Entry& entry, const Command& command) {
 
 Bytes Machine::apply_one(const Entry& entry, const Command& command) {
   const AppliedEntry applied{entry.index, entry.term, entry.time, command.bytes, version()};
-  const auto place = [&] {
-    return "command \"" + util::printable(command.bytes, shown_bytes_max) + "\" at " +
-           to_string(entry.id());
-  };
-  return with_place([&] { return machine_.apply(applied); }, place);
+  const auto place = [&] { return shown_command(command.bytes) + " at " + to_string(entry.id()); };
+  machine_.is_used_ = true;
+  try {
+    return with_place([&] { return machine_.apply(applied); }, place);
+  } catch (const NewerFormat& unknown) {
+    throw UnknownCommand(unknown.what());
+  }
 }
 
 Result<std::vector<Outcome>> Machine::write_out() {
@@ -302,8 +336,9 @@ Result<void> Machine::restore(const SnapshotMeta& meta, BytesView head, Snapshot
   if (!restored) {
     const Error& error = restored.error();
     const std::string why = error.detail.empty() ? message(error.code) : error.detail;
-    return Error{error.code, why + " (snapshot at " + to_string(meta.last) + ")"};
+    return Error{error.code, why + " (snapshot at " + to_string(meta.last) + ")", error.cause};
   }
+  machine_.is_used_ = true;
   // Only after success: if the disk is full, a durable machine keeps its old state.
   sessions_ = std::move(sessions);
   applied_ = meta;

@@ -39,6 +39,13 @@ class Machine {
  public:
   explicit Machine(StateMachine& machine);
 
+  /// Refuses a machine that an earlier start has changed, since it would get the log a second time.
+  static Result<void> check_unused(const StateMachine& machine);
+
+  /// The version that a command needs. Error: invalid_argument, if the machine does not know it.
+  /// The replica's thread may ask at any time after load().
+  Result<std::uint32_t> version_of(BytesView command) const;
+
   bool may_block() const { return machine_.may_block(); }
   bool is_durable() const { return durable_ != nullptr; }
   /// What survives a power cut; 0 for a volatile machine. The replica's thread may ask at any time.
@@ -101,6 +108,7 @@ class Machine {
 
   StateMachine& machine_;
   DurableStateMachine* const durable_;
+  KnownCommands known_;
   Sessions sessions_;
   SnapshotMeta applied_;
   SkippedCommands skipped_;

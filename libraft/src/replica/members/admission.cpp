@@ -4,6 +4,8 @@
 
 #include "replica/members/versions.hpp"
 
+#include "protocol/phrases.hpp"
+
 namespace raft::replica {
 
 Result<MembershipChange> change_to_add(Member member, const Introduction& introduction,
@@ -69,23 +71,21 @@ void admit_joiner(const StartContext& start, ServiceMessage message, Reply reply
   if (!replica.core().is_leader() || is_settled) {
     return replica.receive(std::move(message), std::move(reply));
   }
-  start.ask(
-      newcomer.address, std::nullopt,
-      [&start, &replica, newcomer, message = std::move(message),
-       reply = std::move(reply)](const Result<Introduction>& introduction) mutable {
-        std::string why;
-        if (!introduction) {
-          why = introduction.error().detail;
-        } else if (introduction->peer.instance != newcomer.instance) {
-          why =
-              newcomer.address + ": node " + to_string(introduction->peer.node) + " answers there";
-        }
-        if (why.empty()) return replica.receive(std::move(message), std::move(reply));
-        start.respond(reply, message.from, std::get<JoinRequest>(message.body).id,
-                      Error{Errc::conflict,
-                            "node " + to_string(newcomer.id) +
-                                " cannot be reached at the address that it advertises, " + why});
-      });
+  start.ask(newcomer.address, std::nullopt,
+            [&start, &replica, newcomer, message = std::move(message),
+             reply = std::move(reply)](const Result<Introduction>& introduction) mutable {
+              std::string why;
+              if (!introduction) {
+                why = introduction.error().detail;
+              } else if (introduction->peer.instance != newcomer.instance) {
+                why = newcomer.address + ": node " + to_string(introduction->peer.node) +
+                      " answers there";
+              }
+              if (why.empty()) return replica.receive(std::move(message), std::move(reply));
+              start.respond(reply, message.from, std::get<JoinRequest>(message.body).id,
+                            Error{Errc::conflict,
+                                  "node " + to_string(newcomer.id) + phrase::not_reached + why});
+            });
 }
 
 }  // namespace raft::replica

@@ -122,14 +122,18 @@ const VersionReply* Versions::probed(NodeId peer) const {
   return reply ? &*reply : nullptr;
 }
 
-MemberVersion Versions::of(const Member& member) const {
-  if (member.id == id_) return {member.id, own_.newest, own_.accepted};
+MemberStatus Versions::of(const Member& member) const {
+  if (member.id == id_) return {.id = id_, .newest = own_.newest, .accepted = own_.accepted};
   const auto peer = peers_.find(member.id);
   if (peer == peers_.end()) return {member.id};
   const std::optional<VersionReply>& reply = peer->second.reply;
-  const bool is_silent = probes_ && peer->second.unanswered > unanswered_max;
-  if (!reply || reply->instance != member.instance) return {member.id, {}, {}, is_silent};
-  return {member.id, reply->newest, reply->accepted, is_silent};
+  if (!reply || reply->instance != member.instance) return {member.id};
+  return {.id = member.id, .newest = reply->newest, .accepted = reply->accepted};
+}
+
+bool Versions::is_silent(NodeId peer) const {
+  const auto asked = peers_.find(peer);
+  return probes_ && asked != peers_.end() && asked->second.unanswered > unanswered_max;
 }
 
 ClusterVersion Versions::agreed(const Membership& membership) const {
@@ -141,12 +145,12 @@ ClusterVersion Versions::agreed(const Membership& membership) const {
   return newer_of(shared, membership.version);
 }
 
-std::vector<MemberVersion> Versions::of_members(const Membership& membership) const {
-  std::vector<MemberVersion> versions;
+std::vector<MemberStatus> Versions::of_members(const Membership& membership) const {
+  std::vector<MemberStatus> versions;
   versions.reserve(membership.members.size());
   for (const Member& member : membership.members) {
     const bool is_at_hand = member.id == id_ || connected_.contains(member.id);
-    versions.push_back(is_at_hand ? of(member) : MemberVersion{member.id});
+    versions.push_back(is_at_hand ? of(member) : MemberStatus{member.id});
   }
   return versions;
 }
@@ -160,7 +164,7 @@ std::optional<std::uint32_t> Versions::priority_of(NodeId peer) const {
 std::string Versions::waits_for(const Membership& membership) const {
   std::string text;
   if (membership.version.covers(own_.newest)) return text;
-  for (const auto& [id, newest, accepted, is_silent, health] : of_members(membership)) {
+  for (const auto& [id, state, health, newest, accepted, replication] : of_members(membership)) {
     if (accepted && accepted->covers(own_.newest)) continue;
     text += (text.empty() ? "node " : "; node ") + to_string(id);
     if (!newest || !accepted) {

@@ -56,7 +56,10 @@ class Versions {
   /// Returns the newest version that all members, including learners, accept. The result is never
   /// below the current cluster version.
   ClusterVersion agreed(const Membership& membership) const;
-  std::vector<MemberVersion> of_members(const Membership& membership) const;
+  /// Returns all members, with only their ids and versions filled in.
+  std::vector<MemberStatus> of_members(const Membership& membership) const;
+  /// Whether the peer has left several probes in a row unanswered.
+  bool is_silent(NodeId peer) const;
   /// Returns a peer's priority, or nullopt if the peer is not connected or has not reported it yet.
   std::optional<std::uint32_t> priority_of(NodeId peer) const;
   /// Returns this node's priority. Peers learn of a change with the next answer().
@@ -85,7 +88,7 @@ class Versions {
     std::optional<Instant> removed_at{};
   };
 
-  MemberVersion of(const Member& member) const;
+  MemberStatus of(const Member& member) const;
 
   const NodeId id_;
   const GroupId group_;

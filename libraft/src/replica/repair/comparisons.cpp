@@ -248,7 +248,8 @@ bool Comparisons::ask_others(Round& round, Instant now) {
   }
   // Give up once hashing has made no progress for `patience`. That is at least an election timeout,
   // because news of a member's progress can take a heartbeat interval plus a round trip to arrive.
-  const Duration patience = std::max(timing.snapshot_patience, timing.election_timeout);
+  const Duration patience =
+      std::max(context_.options.tuning.snapshot_patience, timing.election_timeout);
   return awaits && now - round.progress_at < patience;
 }
 

@@ -3,8 +3,6 @@
 #include <algorithm>
 #include <utility>
 
-#include <libraft/detail/phrases.hpp>
-
 namespace raft::replica {
 
 void Healer::begin() { search_ = {core_.log().last_index()}; }
@@ -56,7 +54,8 @@ bool Healer::received(NodeId from, const HealReply& reply, Instant now) {
   // If the member was merely slow, its work is not wasted: it remembers the request, and does not
   // start over when asked again.
   constexpr int doublings_max = 10;
-  if (now - search_.asked_since > timing_.snapshot_patience * (1 << search_.overdue)) {
+  if (now - search_.asked_since >
+      context_.options.tuning.snapshot_patience * (1 << search_.overdue)) {
     search_.overdue = std::min(search_.overdue + 1, doublings_max);
     pass_over("it has not prepared one in time", now);
   }
@@ -76,7 +75,7 @@ void Healer::pass_over(const std::string& why, Instant now) {
 }
 
 std::string Healer::waiting_reason() const {
-  std::string text = std::string(detail::phrase::waiting_for) + "the snapshot of a sound member";
+  std::string text = "waiting for the snapshot of a sound member";
   for (const Member& member : core_.membership().membership->members) {
     const auto refusal = search_.refusals.find(member.id);
     if (refusal == search_.refusals.end()) continue;

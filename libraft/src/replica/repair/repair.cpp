@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <string>
 
-#include <libraft/detail/phrases.hpp>
 #include "protocol/features.hpp"
 
 namespace raft::replica {
@@ -71,10 +70,12 @@ void Repair::answer_trust_requests() {
     if (std::get<Wait>(requests_.callers().at(*ticket).request).trusted != trust_result.trusted) {
       requests_.answer(*ticket, Error{Errc::conflict, node + " was trusted meanwhile"});
     } else if (trust_result.is_declined) {
-      requests_.answer(*ticket,
-                       Error{Errc::conflict,
-                             node + detail::phrase::gave_no_digest +
-                                 ": it has no state, or one that was replaced during the split"});
+      requests_.answer(
+          *ticket,
+          Error{
+              Errc::conflict,
+              node + " gave no digest: it has no state, or one that was replaced during the split",
+              Cause::no_digest});
     } else if (!trust_result.has_digest) {
       requests_.answer(*ticket,
                        Error{Errc::unknown_outcome, "this node has no digest of " + node +
@@ -203,12 +204,14 @@ void Repair::state_lost() {
 std::optional<Error> Repair::damage() const {
   const lifecycle::Healing* const healing = context_.machine.state().healing();
   if (healing == nullptr || healing->is_final) return std::nullopt;
-  const std::string waiting_reason =
-      healing->shortage
-          ? detail::phrase::waiting_for + ("space: " + healing->shortage->error.detail)
-      : healing->file ? std::string(detail::phrase::restoring) + "the snapshot of a sound member"
-                      : healer_.waiting_reason();
-  return Error{healing->why.code, healing->why.detail + "; " + waiting_reason};
+  return Error{healing->why.code, healing->why.detail + "; " + healing_step(), healing->why.cause};
+}
+
+std::string Repair::healing_step() const {
+  const lifecycle::Healing* const healing = context_.machine.state().healing();
+  if (healing == nullptr || healing->is_final) return {};
+  if (healing->shortage) return "waiting for space: " + healing->shortage->error.detail;
+  return healing->file ? "restoring the snapshot of a sound member" : healer_.waiting_reason();
 }
 
 std::optional<Error> Repair::refusal_without_state() const {

@@ -40,6 +40,8 @@ class Repair {
   /// While the replica is healing, returns what is wrong with its state and what it is waiting for.
   /// Reported as Status::damage.
   std::optional<Error> damage() const;
+  /// See Status::healing_step.
+  std::string healing_step() const;
   /// Returns the error with which to refuse requests, or nullopt if the state is usable.
   std::optional<Error> refusal_without_state() const;
   void received(NodeId from, const HealReply& reply);

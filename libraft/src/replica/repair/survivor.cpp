@@ -11,8 +11,10 @@ Survivor judge_survivor(const Marks& marks, const storage::SnapshotFiles& files)
                                   files.path_of(StateMark::retired) + "): erase it"};
   }
   const auto out_of_service = [&](const std::string& why) {
-    return Error{Errc::corrupt, why + " (" + files.path_of(StateMark::differs) +
-                                    "): let it heal, or recover from another survivor"};
+    return Error{Errc::corrupt,
+                 why + " (" + files.path_of(StateMark::differs) +
+                     "): let it heal, or recover from another survivor",
+                 Cause::state_differs};
   };
   switch (standing_of(marks)) {
     case StateStanding::confirmed:

@@ -1,5 +1,5 @@
 // Decides from the digests of one comparison which replicas have the right state. See
-// docs/internals/decisions/0034-replicas-judge-themselves.md.
+// docs/internals/decisions/0034-replicas-compare-digests-and-each-one-judges-itself.md.
 #pragma once
 
 #include <cstdint>

@@ -2,7 +2,7 @@
 #include <algorithm>
 #include <utility>
 
-#include <libraft/detail/phrases.hpp>
+#include "protocol/phrases.hpp"
 #include "replica/requests/requests.hpp"
 
 namespace raft::replica {
@@ -28,9 +28,7 @@ bool says_ask_again(Errc code) {
 
 /// Whether the leader refuses a change for a member that may only be restoring or connecting.
 bool is_passing_objection(const Error& error) {
-  return error.code == Errc::conflict &&
-         (error.detail.find(detail::phrase::is_restoring) != std::string::npos ||
-          error.detail.starts_with(detail::phrase::no_successor));
+  return error.cause == Cause::member_restoring || error.cause == Cause::no_successor;
 }
 
 bool is_heard(const std::optional<LastHeartbeat>& heartbeat) {
@@ -177,6 +175,14 @@ void Requests::received(NodeId from, ProposeReply reply) {
       (error == Errc::timed_out && (has_time || caller.may_be_applied))) {
     return refused(*ticket, {Errc::not_leader, {}});
   }
+  // A reply has no text, so this node explains the refusals that concern the command.
+  if (error == Errc::version_too_old) {
+    return answer(*ticket, too_old(std::get<Proposal>(caller.request)));
+  }
+  if (error == Errc::invalid_argument) {
+    return answer(*ticket, Error{error, "the state machine of node " + to_string(from) +
+                                            ", the leader, does not know the command"});
+  }
   if (reply.error != 0) return refused(*ticket, {error, {}});
   if (reply.entry.index == Index{}) {
     ask_again_at_ = sleep_.now() + context_.options.timing.heartbeat;
@@ -199,7 +205,7 @@ void Requests::received(NodeId from, ServiceReply reply) {
   const auto ticket = answered_by<Change, Transfer>(from, reply.id);
   if (!ticket) return;
   if (reply.error == 0) return answer(*ticket, Applied{});
-  refused(*ticket, {static_cast<Errc>(reply.error), std::move(reply.detail)});
+  refused(*ticket, error_in(reply));
 }
 
 // --- requests that are sent again ---

@@ -4,7 +4,7 @@
 #include <limits>
 #include <utility>
 
-#include <libraft/detail/phrases.hpp>
+#include "core/describe.hpp"
 #include "core/membership_change.hpp"
 
 namespace raft::replica {
@@ -31,18 +31,19 @@ Error refusal_after(const Error& failure, const core::Core& core) {
   }
 }
 
-/// The error of a request that ends before its answer, with the detail `usual` or a better one.
-Error overdue(const Caller& caller, const core::Core& core, const char* usual) {
+/// The error of a request that ends before its answer, which is `usual` or a better one.
+Error overdue(const Caller& caller, const core::Core& core, Error usual) {
   const bool has_begun =
       std::holds_alternative<Change>(caller.request) && caller.event.what != Awaited::leader;
-  const std::string why = has_begun ? core.why_joint_stays() : "";
-  return {Errc::timed_out, why.empty() ? usual : why};
+  const core::ChangeWait wait = has_begun ? core.change_waits_for() : core::ChangeWait{};
+  return wait.leader ? Error{Errc::timed_out, describe(wait)} : std::move(usual);
 }
 
 }  // namespace
 
-Requests::Requests(Context& context, Sleep& sleep, Refusal without_state)
+Requests::Requests(Context& context, const Versions& versions, Sleep& sleep, Refusal without_state)
     : context_(context),
+      versions_(versions),
       sleep_(sleep),
       refusal_without_state_(std::move(without_state)),
       last_question_(core::Random(context.self.seed).next()) {}
@@ -69,6 +70,8 @@ Ticket Requests::start(Caller&& caller) {
   sleep_.wake_up();
   const bool begins = caller.event.what == Awaited::leader && may_begin_at_once(caller);
   std::optional<Error> refusal = reason_to_refuse(caller, begins);
+  auto* const proposal = std::get_if<Proposal>(&caller.request);
+  if (proposal != nullptr && !refusal) refusal = ask_machine(*proposal);
   caller.asked = sleep_.request_arrived();
   if (caller.from) core_.peer_has_clients(caller.from, caller.asked);
   const Ticket ticket = callers_.add(std::move(caller));
@@ -151,7 +154,7 @@ std::optional<Error> Requests::reason_to_refuse(const Caller& caller, bool begin
   if (std::holds_alternative<TakeSnapshot>(request) || only_waits(request)) return std::nullopt;
   if (std::holds_alternative<Read>(request)) {
     const bool is_stale = caller.event.what == Awaited::function;
-    if (is_stale || callers_.reads() < context_.options.limits.pending_reads_max)
+    if (is_stale || callers_.reads() < context_.options.tuning.pending_reads_max)
       return std::nullopt;
     return Error{Errc::busy, "too many reads are waiting"};
   }
@@ -167,7 +170,7 @@ std::optional<Error> Requests::reason_to_refuse(const Caller& caller, bool begin
   if (proposal != nullptr) return reason_to_refuse(proposal->command, begins);
   const MembershipChange& change = std::get<Change>(request).what;
   if (change.expected_index && !caller.from && has_open_change_before(newest_ticket)) {
-    return core_.change_under_way();
+    return change_under_way(core_.change_waits_for());
   }
   const Result<void> checked = core::check_size(change);
   return checked ? std::nullopt : std::optional(checked.error());
@@ -192,6 +195,30 @@ std::optional<Error> Requests::reason_to_refuse(const Command& command, bool beg
   return std::nullopt;
 }
 
+/// Raises the proposal's version to the one that its command needs, or refuses an unknown command.
+/// The leader asks too, because the node that forwards a command may run another release.
+std::optional<Error> Requests::ask_machine(Proposal& proposal) const {
+  // This release cannot know a command of a later one. The leader refuses that for its version.
+  if (proposal.machine_version > context_.options.machine_version) return std::nullopt;
+  const Result<std::uint32_t> needed = context_.machine.version_of(proposal.command.bytes);
+  if (!needed) return needed.error();
+  proposal.machine_version = std::max(proposal.machine_version, *needed);
+  return std::nullopt;
+}
+
+Error Requests::too_old(const Proposal& proposal) const {
+  const Membership& membership = *core_.membership().membership;
+  const std::uint32_t own = context_.options.machine_version;
+  const std::string why = proposal.machine_version > own
+                              ? "the command needs version " +
+                                    std::to_string(proposal.machine_version) +
+                                    ", but GroupOptions::machine_version of node " +
+                                    to_string(core_.id()) + " is " + std::to_string(own)
+                              : versions_.waits_for(membership);
+  return {Errc::version_too_old, "the cluster has version " + to_string(membership.version) +
+                                     (why.empty() ? "" : ", and " + why)};
+}
+
 /// It is not_leader whatever the trouble is: callers of another node would take any other error for
 /// that node's own. A failed replica sends it too, or the caller would wait until the deadline.
 Error Requests::not_leading() const {
@@ -205,7 +232,8 @@ std::optional<Error> Requests::overload(Instant deadline) {
   if (!core_.is_leader() || core_.leader_state()->transfer) return std::nullopt;
   const Limits& limits = context_.options.limits;
   const std::size_t held = callers_.logged_bytes();
-  if (held - std::min(held, limits.uncommitted_bytes_max) >= limits.apply_bytes_max) {
+  if (held - std::min(held, limits.uncommitted_bytes_max) >=
+      context_.options.tuning.apply_bytes_max) {
     return Error{Errc::busy, "too many bytes of commands wait for the state machine"};
   }
   // A machine that waits for space needs the commands that free some.
@@ -234,7 +262,7 @@ void Requests::begin(Ticket ticket, Proposal& proposal) {
   if (is_giving_way()) return refused(ticket, {Errc::transferring, {}});
   // The version need not be committed: the command follows its entry, and commits only with it.
   if (proposal.machine_version > core_.membership().membership->version.machine) {
-    return answer(ticket, Errc::version_too_old);
+    return answer(ticket, too_old(proposal));
   }
   if (proposal.is_behind_refused) return refused(ticket, {Errc::dropped, {}});
   if (const Caller& caller = callers_.at(ticket); !caller.may_be_applied) {
@@ -452,16 +480,17 @@ void Requests::cancel(Ticket ticket) {
     // The leader will probably refuse this attempt too, which tells more than unknown_outcome.
     return callers_.hurry(ticket, sleep_.now() + last_answer_wait);
   }
-  give_up(ticket, overdue(*caller, core_, detail::phrase::cancelled));
+  give_up(ticket, overdue(*caller, core_, {Errc::timed_out, "cancelled", Cause::cancelled}));
 }
 
 void Requests::expire() {
   const Instant now = sleep_.now();
   while (const auto ticket = callers_.due(now)) {
     const Caller& caller = callers_.at(*ticket);
-    give_up(*ticket, caller.event.what == Awaited::leader
-                         ? no_leader(caller.request)
-                         : overdue(caller, core_, "no answer within the deadline"));
+    give_up(*ticket,
+            caller.event.what == Awaited::leader
+                ? no_leader(caller.request)
+                : overdue(caller, core_, {Errc::timed_out, "no answer within the deadline"}));
   }
 }
 
@@ -470,7 +499,7 @@ Error Requests::no_leader(const Request& request) const {
   const auto* change = std::get_if<Change>(&request);
   if (change != nullptr && change->objection) return *change->objection;
   if (context_.told_leader && change != nullptr && !core_.change_is_possible())
-    return core_.change_under_way();
+    return change_under_way(core_.change_waits_for());
   if (context_.told_leader)
     return {Errc::no_leader, "node " + to_string(context_.told_leader) + " takes no requests"};
   const auto [reached, needed] = context_.voters_in_reach();
@@ -509,7 +538,7 @@ void Requests::answer(Ticket ticket, Result<Applied>&& result) {
   Caller& caller = callers_.at(ticket);
   // An earlier attempt may still be applied, even if the last one was refused.
   if (caller.may_be_applied && !result) {
-    result = Error{Errc::unknown_outcome, result.error().detail};
+    result = Error{Errc::unknown_outcome, result.error().detail, result.error().cause};
   }
   if (std::holds_alternative<Proposal>(caller.request)) {
     Counters& counters = context_.counters;

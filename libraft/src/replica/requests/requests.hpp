@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "replica/context.hpp"
+#include "replica/members/versions.hpp"
 #include "replica/requests/callers.hpp"
 #include "replica/requests/deadlines.hpp"
 #include "replica/requests/overload.hpp"
@@ -24,7 +25,7 @@ class Requests {
   /// is unusable. It returns nullopt if the data is usable.
   using Refusal = std::function<std::optional<Error>()>;
 
-  Requests(Context& context, Sleep& sleep, Refusal without_state);
+  Requests(Context& context, const Versions& versions, Sleep& sleep, Refusal without_state);
 
   /// Rejects the request, starts it, or queues it until it can proceed.
   Ticket start(Caller&& caller);
@@ -102,6 +103,8 @@ class Requests {
   bool is_giving_way() const;
   std::optional<Error> reason_to_refuse(const Caller& caller, bool begins) const;
   std::optional<Error> reason_to_refuse(const Command& command, bool begins) const;
+  std::optional<Error> ask_machine(Proposal& proposal) const;
+  Error too_old(const Proposal& proposal) const;
   void begin(Ticket ticket);
   void begin(Ticket ticket, Proposal& proposal);
   void begin(Ticket ticket, Read& read);
@@ -130,6 +133,7 @@ class Requests {
 
   Context& context_;
   core::Core& core_ = context_.core;
+  const Versions& versions_;
   Sleep& sleep_;
   const Refusal refusal_without_state_;
   const Index committed_at_start_ = core_.commit();

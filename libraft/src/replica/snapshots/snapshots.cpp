@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <utility>
 
-#include <libraft/detail/phrases.hpp>
 #include "core/random.hpp"
+#include "util/phrases.hpp"
 
 namespace raft::replica {
 namespace {
@@ -18,6 +18,17 @@ std::uint64_t counted_bytes(const Retention& retention, std::uint64_t snapshot_b
   return snapshot_bytes * retention.snapshot_log_percent / 100;
 }
 
+/// The number of entries that a snapshot of this size allows. Absent: the limit does not grow.
+std::optional<std::uint64_t> grown_entries(const Retention& retention,
+                                           std::uint64_t snapshot_bytes) {
+  // The ratio of the two default limits, so that both grow alike.
+  constexpr std::size_t usual_bytes_per_entry = 128;
+  const std::size_t bytes_per_entry = retention.snapshot_bytes_per_entry.value_or(
+      retention.snapshot_log_entries ? 0 : usual_bytes_per_entry);
+  if (bytes_per_entry == 0) return std::nullopt;
+  return counted_bytes(retention, snapshot_bytes) / bytes_per_entry;
+}
+
 }  // namespace
 
 std::uint64_t log_bytes_max(const Retention& retention, std::uint64_t snapshot_bytes) {
@@ -26,13 +37,8 @@ std::uint64_t log_bytes_max(const Retention& retention, std::uint64_t snapshot_b
 }
 
 std::uint64_t log_entries_max(const Retention& retention, std::uint64_t snapshot_bytes) {
-  // The ratio of the two default limits, so that both grow alike.
-  constexpr std::size_t usual_bytes_per_entry = 128;
-  const std::uint64_t entries = retention.snapshot_log_entries.value_or(500'000);
-  const std::size_t bytes_per_entry = retention.snapshot_bytes_per_entry.value_or(
-      retention.snapshot_log_entries ? 0 : usual_bytes_per_entry);
-  if (bytes_per_entry == 0) return entries;
-  return std::max(entries, counted_bytes(retention, snapshot_bytes) / bytes_per_entry);
+  return std::max(retention.snapshot_log_entries.value_or(500'000),
+                  grown_entries(retention, snapshot_bytes).value_or(0));
 }
 
 /// A snapshot of this node's machine while its file is written.
@@ -137,6 +143,13 @@ bool Snapshots::is_idle() const {
 
 // --- taking ---
 
+void Snapshots::applied(const Entry& entry) {
+  compaction_.applied(entry);
+  const auto count = context_.options.retention.count_operations;
+  const Command* const command = entry.command();
+  if (count != nullptr && command != nullptr) operations_ += count(command->bytes);
+}
+
 // The machine is captured between two applies, which is quick. The file is written beside later
 // ones. During a restore no capture comes: peers and callers that wait get the restored snapshot.
 void Snapshots::start(std::uint64_t bytes_max) {
@@ -146,6 +159,7 @@ void Snapshots::start(std::uint64_t bytes_max) {
 }
 
 void Snapshots::captured(Capture capture, Duration took) {
+  operations_ = 0;
   capture_took_ = took;
   const EntryId last = capture.meta.last;
   if (last.index.value == 0) {
@@ -199,7 +213,7 @@ void Snapshots::write_on() {
   context_.files_queue.run(
       [this, own = writing_, written, bytes_max] {
         *written = own->write_some(context_.ports.files,
-                                   core_.options().limits.snapshot_chunk_bytes, bytes_max);
+                                   core_.options().tuning.snapshot_chunk_bytes, bytes_max);
         if (!*written || **written) *own = {};
       },
       [this, own = writing_, written] {
@@ -268,10 +282,14 @@ bool Snapshots::is_due(const LogSizes& sizes) const {
   const auto exceeds = [&](std::uint64_t amount, std::uint64_t limit) {
     return static_cast<double>(amount) > share * static_cast<double>(limit);
   };
-  return exceeds(sizes.bytes_since(last),
-                 log_bytes_max(context_.options.retention, newest_bytes())) ||
+  const Retention& retention = context_.options.retention;
+  const std::uint64_t bytes = sizes.bytes_since(last);
+  const std::optional<std::uint64_t> operations_max = grown_entries(retention, newest_bytes());
+  return exceeds(bytes, log_bytes_max(retention, newest_bytes())) ||
          exceeds(distance(last, core_.applied_index()),
-                 log_entries_max(context_.options.retention, newest_bytes()));
+                 log_entries_max(retention, newest_bytes())) ||
+         (operations_max && exceeds(operations_, *operations_max) &&
+          exceeds(bytes, retention.snapshot_log_bytes));
 }
 
 // --- for peers ---
@@ -279,7 +297,7 @@ bool Snapshots::is_due(const LogSizes& sizes) const {
 void Snapshots::send(const core::SnapshotSend& request) {
   if (is_outdated_for(request) && may_refresh()) {
     RAFT_LOG(context_.ports.log, info,
-             "node " + to_string(request.to) + detail::phrase::waits_for_fresh_snapshot + ": " +
+             "node " + to_string(request.to) + phrase::waits_for_fresh_snapshot + ": " +
                  std::to_string(compaction_.bytes_since(newest_->meta.last.index)) +
                  " bytes of log follow the newest one");
     sender_.send_next(request);
@@ -333,7 +351,7 @@ bool Snapshots::is_overdue(Instant now) const {
   const bool is_urgent =
       core_.is_leader() && std::ranges::any_of(core_.leader_state()->peers, is_needed);
   const std::chrono::seconds extra(is_urgent ? 0 : newest_bytes() / slowest_bytes_per_second);
-  return now >= started_at_ + context_.options.timing.snapshot_patience + extra;
+  return now >= started_at_ + context_.options.tuning.snapshot_patience + extra;
 }
 
 /// Admits a snapshot that no peer strictly needs: one that is under way, or a new one that neither

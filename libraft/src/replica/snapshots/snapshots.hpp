@@ -32,6 +32,8 @@ class Snapshots {
   /// Calls `done` once all entries applied so far are in a snapshot, or flushed to a durable state
   /// machine's store.
   Ticket take(Done done);
+  /// Counts an applied entry towards the next snapshot.
+  void applied(const Entry& entry);
   /// Advances the transfers in both directions.
   void tick(Instant now);
   /// Offers the newest snapshot to waiting peers, and drives log compaction. Must be called
@@ -139,6 +141,7 @@ class Snapshots {
   Instant no_verifying_before_{};
   Instant look_for_room_at_{};
   std::uint64_t read_when_verified_ = 0;
+  std::uint64_t operations_ = 0;  ///< Since the last capture, by Retention::count_operations.
   /// How long the last capture of the state took, if there was one.
   std::optional<Duration> capture_took_;
   Instant started_at_{};  ///< When this node began its latest snapshot.

@@ -7,6 +7,7 @@
 #include <libraft/options.hpp>
 #include "protocol/limits.hpp"
 #include "replica/snapshots/peer_window.hpp"
+#include "replica/tuned_options.hpp"
 
 namespace raft::replica {
 
@@ -28,18 +29,18 @@ struct TransferLimits {
   Duration patience;  ///< The receiver's; the sender has twice as much.
 };
 
-inline TransferLimits transfer_limits(const GroupOptions& options) {
-  const Limits& limits = options.limits;
+inline TransferLimits transfer_limits(const TunedOptions& options) {
+  const core::Tuning& tuning = options.tuning;
   TransferLimits transfer;
   transfer.chunk_bytes = static_cast<std::uint32_t>(
-      std::clamp<std::size_t>(limits.snapshot_chunk_bytes, 1, chunk_bytes_max));
+      std::clamp<std::size_t>(tuning.snapshot_chunk_bytes, 1, chunk_bytes_max));
   constexpr std::size_t grown_window_bytes = std::size_t{16} << 20;
   const std::uint64_t window = std::max<std::uint64_t>(
-      limits.snapshot_window_bytes.value_or(grown_window_bytes), transfer.chunk_bytes);
+      tuning.snapshot_window_bytes.value_or(grown_window_bytes), transfer.chunk_bytes);
   const std::uint64_t first = std::min(4 * transfer.chunk_bytes, chunk_bytes_max);
-  transfer.window = {limits.snapshot_window_bytes ? window : first, window};
-  transfer.retry = options.timing.snapshot_retry;
-  transfer.patience = options.timing.snapshot_patience;
+  transfer.window = {tuning.snapshot_window_bytes ? window : first, window};
+  transfer.retry = options.tuning.snapshot_retry;
+  transfer.patience = options.tuning.snapshot_patience;
   return transfer;
 }
 
