@@ -2,7 +2,7 @@
 #include <algorithm>
 #include <filesystem>
 
-#include <libraft/detail/secrets.hpp>
+#include <libraft/settings.hpp>
 #include "commands.hpp"
 
 namespace raft::ctl {
@@ -11,7 +11,7 @@ namespace {
 bool may_be_secret(const std::string& path) {
   std::error_code ignored;
   if (std::filesystem::exists(path, ignored)) return false;
-  return detail::without_secrets(path) != path;
+  return without_secrets(path) != path;
 }
 
 }  // namespace
@@ -22,7 +22,7 @@ std::string without_secret(const std::string& error, const std::string& path, co
   const std::size_t piece = std::min<std::size_t>(8, path.size());
   for (std::size_t at = 0; at + piece <= path.size(); ++at) {
     if (error.find(path.substr(at, piece)) == error.npos) continue;
-    return std::string("cannot open ") + name + " " + detail::hidden_secret();
+    return std::string("cannot open ") + name + " " + hidden_secret();
   }
   return error;
 }

@@ -34,7 +34,7 @@ class Call {
         why_(completion.why),
         strand_(std::move(strand)),
         elsewhere_(boost::asio::get_associated_executor(handler_, Executor())) {
-    if (why_ != nullptr) why_->clear();
+    if (why_ != nullptr) *why_ = {};
     if (strand_.is(elsewhere_)) elsewhere_ = {};
     if (elsewhere_) keep_busy();
   }
@@ -84,7 +84,7 @@ class Call {
   /// Gives the text of an error to a caller that wants it, and returns the code.
   boost::system::error_code report(const Result<void>& result) {
     if (result) return {};
-    if (why_ != nullptr) *why_ = result.error().detail;
+    if (why_ != nullptr) *why_ = result.error();
     return make_error_code(result.code());
   }
 
@@ -108,7 +108,7 @@ class Call {
   }
 
   Handler handler_;
-  std::string* why_;  ///< Null: the caller wants no text.
+  Error* why_;  ///< Null: the caller wants only the code.
   Strand strand_;
   Executor elsewhere_;  ///< The handler's, unless that is the strand.
   Executor work_;

@@ -7,11 +7,12 @@
 #include <set>
 #include <utility>
 
-#include <libraft/detail/metrics_page.hpp>
 #include <libraft/metrics.hpp>
-#include "control/advice.hpp"
-#include "control/listener.hpp"
-#include "control/report.hpp"
+#include <libraft/metrics_page.hpp>
+#include <libraft/tls.hpp>
+#include "node/control/advice.hpp"
+#include "node/control/listener.hpp"
+#include "node/control/report.hpp"
 #include "node/node_impl.hpp"
 #include "node/pending_call.hpp"
 #include "util/printable.hpp"
@@ -34,7 +35,7 @@ constexpr std::size_t backup_slice_bytes = std::size_t{256} << 10;
 struct ControlledNode {
   Node& node;
   std::vector<GroupId> backup_groups;
-  bool has_tls;
+  std::optional<TlsFiles> tls;
   std::function<std::vector<GroupId>()> stopped_groups;
 };
 
@@ -204,7 +205,7 @@ class ControlCommand {
   }
 
   Outcome metrics(const control::NodeView& view) const {
-    detail::MetricsPage page;
+    metrics::Page page;
     page.gauge("raft_executor_stalled", "1 while the thread that runs Raft does not answer.",
                view.is_stalled ? 1 : 0);
     page.gauge("raft_groups_not_running", "Groups that have data on this node, but do not run.",
@@ -214,8 +215,11 @@ class ControlCommand {
   }
 
   Outcome reload_tls() const {
-    if (!controlled_.has_tls) return {Exit::refused, "this node does not use TLS"};
+    if (!controlled_.tls) return {Exit::refused, "this node does not use TLS"};
     node_.reload_tls().value();
+    if (const Result<TlsContext> read = read_tls(*controlled_.tls)) {
+      for (const std::string& warning : read->warnings) say("warning: " + warning + "\n");
+    }
     return say("new connections use the new files\n");
   }
 
@@ -313,16 +317,18 @@ struct OpenControlSocket final : ControlSocket {
 
 std::unique_ptr<ControlSocket> Node::open_control_socket(std::vector<GroupId> backup_groups) {
   const NodeOptions& options = impl_->options();
-  const node::ControlledNode controlled{*this, std::move(backup_groups), options.tls.has_value(),
+  const node::ControlledNode controlled{*this, std::move(backup_groups), options.tls,
                                         [impl = impl_.get()] { return impl->stopped_groups(); }};
+  const storage::OpenFolder& folder = impl_->directory().folder();
   auto listener = control::Listener::open(
-      options.data_dir,
+      folder.pinned(),
       [controlled](const control::Request& request, const control::Channel& channel) {
         return node::ControlCommand(controlled, request, channel).run();
       },
       impl_->log());
   if (!listener) {
-    RAFT_LOG(impl_->log(), warning, "raftctl cannot reach this node: " + listener.error().detail);
+    RAFT_LOG(impl_->log(), warning,
+             "raftctl cannot reach this node: " + folder.shown(listener.error().detail));
     return nullptr;
   }
   auto socket = std::make_unique<node::OpenControlSocket>();

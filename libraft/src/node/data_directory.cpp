@@ -5,24 +5,23 @@
 #include <random>
 #include <utility>
 
-#include <libraft/detail/ignored_files.hpp>
 #include "legacy/conversion.hpp"
 #include "legacy/folder_switch.hpp"
 #include "replica/host/erasure.hpp"
 #include "storage/boot_mark.hpp"
 #include "storage/disk_space.hpp"
+#include "util/ignored_files.hpp"
 #include "util/rejoin_advice.hpp"
 
 namespace raft::node {
 namespace {
 
 // A mount point, or a link to another disk, exists before the first log does.
-Result<bool> has_files(const std::string& folder) {
-  const auto files = storage::PosixFiles::open_present(folder);
-  if (!files && files.code() == Errc::data_missing) return false;
-  const auto names = files ? (*files)->list() : files.error();
+Result<bool> has_files(const storage::OpenFolder& folder) {
+  const auto files = storage::PosixFiles::open_present(folder.pinned());
+  const auto names = folder.shown(files ? (*files)->list() : files.error());
   if (!names) return names.error();
-  return !std::ranges::all_of(*names, detail::is_ignored_file);
+  return !std::ranges::all_of(*names, util::is_ignored_file);
 }
 
 }  // namespace
@@ -37,9 +36,9 @@ std::string log_folder_in(const std::string& data_dir) { return data_dir + "/log
 
 std::string snapshots_folder_in(const std::string& data_dir) { return data_dir + "/snapshots"; }
 
-DataDirectory::DataDirectory(std::string path, storage::DirectoryLock lock,
+DataDirectory::DataDirectory(storage::OpenFolder folder, storage::DirectoryLock lock,
                              std::unique_ptr<storage::PosixFiles> files)
-    : path_(std::move(path)), lock_(std::move(lock)), files_(std::move(files)) {}
+    : folder_(std::move(folder)), lock_(std::move(lock)), files_(std::move(files)) {}
 
 // A node that a full disk has stopped must be able to start again: it makes room by compacting its
 // log.
@@ -55,26 +54,27 @@ Result<std::unique_ptr<DataDirectory>> DataDirectory::open(const NodeOptions& op
 
 Result<std::unique_ptr<DataDirectory>> DataDirectory::try_to_open(
     const NodeOptions& options, const util::Log& log, const legacy::Converter* converter) {
-  auto lock = storage::DirectoryLock::acquire(options.data_dir);
+  const auto folder = storage::OpenFolder::make(options.data_dir);
+  if (!folder) return folder.error();
+  auto lock = storage::DirectoryLock::acquire(*folder);
   if (!lock) return lock.error();
-  if (const auto settled = legacy::settle_switch(options.data_dir); !settled)
+  if (const auto settled = folder->shown(legacy::settle_switch(folder->pinned())); !settled)
     return settled.error();
-  auto files = storage::PosixFiles::open(options.data_dir);
+  auto files = storage::PosixFiles::open(*folder);
   if (!files) return files.error();
   std::unique_ptr<DataDirectory> directory(
-      new DataDirectory(options.data_dir, *std::move(lock), *std::move(files)));
+      new DataDirectory(*folder, *std::move(lock), *std::move(files)));
   if (const auto opened = directory->open_identity(options.id); !opened) return opened.error();
+  if (const auto opened = directory->open_subfolders(); !opened) return opened.error();
 
-  auto snapshots = storage::PosixFiles::open(snapshots_folder_in(options.data_dir));
-  if (!snapshots) return snapshots.error();
-  directory->snapshots_ = *std::move(snapshots);
   storage::RocksOptions rocks;
-  rocks.folder = directory->log_folder();
+  rocks.folder = directory->log_folder().path();
+  rocks.opened = directory->log_folder();
   rocks.block_cache = options.block_cache;
   rocks.write_buffer_manager = options.write_buffer_manager;
-  rocks.log = log;
-  auto engine =
-      legacy::open_converted(options.data_dir, rocks, converter, directory->identity()->boot);
+  rocks.log = folder->shown(log);
+  auto engine = folder->shown(
+      legacy::open_converted(folder->pinned(), rocks, converter, directory->identity()->boot));
   if (!engine) return engine.error();
   directory->engine_ = *std::move(engine);
   if (const auto begun = directory->begin_life(); !begun) return begun.error();
@@ -87,13 +87,36 @@ Result<std::unique_ptr<DataDirectory>> DataDirectory::try_to_open(
 Result<void> DataDirectory::open_identity(NodeId node) {
   const std::uint64_t high = random_number();
   const InstanceId fresh{high, random_number()};
-  const Result<bool> has_log = has_files(log_folder());
+  // The log that is judged here must be the one that is opened later.
+  auto log = folder_.open_within("log");
+  if (!log && log.code() != Errc::data_missing) return log.error();
+  if (log) log_folder_ = std::make_unique<storage::OpenFolder>(*std::move(log));
+  const Result<bool> has_log = log_folder_ ? has_files(*log_folder_) : false;
   if (!has_log) return has_log.error();
   auto identity = storage::IdentityFile::open(*files_, node, fresh, *has_log);
   if (!identity) return identity.error();
   const util::MutexLock lock(mutex_);
   identity_ = *std::move(identity);
   return check_log_is_there();
+}
+
+Result<void> DataDirectory::open_subfolders() {
+  const auto snapshots = folder_.make_within("snapshots");
+  auto files = snapshots ? storage::PosixFiles::open(*snapshots) : snapshots.error();
+  if (!files) return files.error();
+  snapshots_folder_ = std::make_unique<storage::OpenFolder>(*snapshots);
+  snapshots_ = *std::move(files);
+  // For a folder that exists too, since its name may be unsynced.
+  auto log = folder_.make_within("log");
+  if (!log) return log.error();
+  if (!log_folder_) log_folder_ = std::make_unique<storage::OpenFolder>(*std::move(log));
+  return {};
+}
+
+Result<void> DataDirectory::check_paths() const {
+  Result<void> checked = folder_.check_path();
+  if (checked) checked = log_folder_->check_path();
+  return checked ? snapshots_folder_->check_path() : checked;
 }
 
 // The log gets the new boot number first: it may know of a start that was cut off here, but the
@@ -110,9 +133,10 @@ Result<void> DataDirectory::begin_life() {
 Result<void> DataDirectory::check_log_is_there() const {
   const storage::Identity& own = *identity_->identity();
   const bool has_begun = own.cluster || !own.joining.empty();
-  if (!has_begun || std::filesystem::exists(log_folder() + "/CURRENT")) return {};
+  if (!has_begun) return {};
+  if (log_folder_ && std::filesystem::exists(log_folder_->pinned() + "/CURRENT")) return {};
   return Error{Errc::data_missing,
-               "the log " + log_folder() +
+               "the log " + log_folder_in(folder_.path()) +
                    " is missing, although this node has run before; bring it back (is its "
                    "disk mounted?), or, " +
                    util::rejoin_advice};

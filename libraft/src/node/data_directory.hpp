@@ -11,10 +11,11 @@
 #include <libraft/legacy.hpp>
 #include <libraft/options.hpp>
 #include "replica/ports.hpp"
-#include "storage/directory_lock.hpp"
 #include "storage/identity.hpp"
-#include "storage/posix_files.hpp"
-#include "storage/rocks_engine.hpp"
+#include "storage/rocks/directory_lock.hpp"
+#include "storage/rocks/open_folder.hpp"
+#include "storage/rocks/posix_files.hpp"
+#include "storage/rocks/rocks_engine.hpp"
 #include "util/log.hpp"
 #include "util/mutex.hpp"
 
@@ -27,7 +28,7 @@ std::uint64_t random_number();
 std::string log_folder_in(const std::string& data_dir);
 std::string snapshots_folder_in(const std::string& data_dir);
 
-/// DIR/LOCK, DIR/identity, DIR/log/ (RocksDB), DIR/snapshots/.
+/// DIR/LOCK, DIR/identity, DIR/log/ (RocksDB), DIR/snapshots/. Each folder is opened once.
 class DataDirectory final : public replica::IdentityKeeper {
  public:
   /// Creates the directory if it is missing, converts it if it is of release aa8bf2e, and
@@ -46,21 +47,27 @@ class DataDirectory final : public replica::IdentityKeeper {
   storage::RocksEngine& engine() { return *engine_; }
   const storage::PosixFiles& files() const { return *files_; }
   storage::PosixFiles& snapshots() { return *snapshots_; }
-  std::string log_folder() const { return log_folder_in(path_); }
+  const storage::OpenFolder& folder() const { return folder_; }
+  const storage::OpenFolder& log_folder() const { return *log_folder_; }
+  /// Errors as OpenFolder::check_path(), for any of the three folders. Any thread.
+  Result<void> check_paths() const;
 
  private:
-  DataDirectory(std::string path, storage::DirectoryLock lock,
+  DataDirectory(storage::OpenFolder folder, storage::DirectoryLock lock,
                 std::unique_ptr<storage::PosixFiles> files);
 
   static Result<std::unique_ptr<DataDirectory>> try_to_open(const NodeOptions& options,
                                                             const util::Log& log,
                                                             const legacy::Converter* converter);
   Result<void> open_identity(NodeId node);
+  Result<void> open_subfolders();
   Result<void> begin_life();
   storage::IdentityFile identity_file() const RAFT_EXCLUDES(mutex_);
   Result<void> check_log_is_there() const RAFT_REQUIRES(mutex_);
 
-  const std::string path_;
+  const storage::OpenFolder folder_;
+  std::unique_ptr<storage::OpenFolder> log_folder_;        ///< Set once open.
+  std::unique_ptr<storage::OpenFolder> snapshots_folder_;  ///< Set once open.
   storage::DirectoryLock lock_;
   std::unique_ptr<storage::PosixFiles> files_;
   std::unique_ptr<storage::PosixFiles> snapshots_;

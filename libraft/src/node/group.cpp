@@ -2,7 +2,6 @@
 // handler.
 #include <utility>
 
-#include <libraft/detail/phrases.hpp>
 #include "node/call.hpp"
 #include "node/clock.hpp"
 #include "node/group_impl.hpp"
@@ -99,7 +98,7 @@ void Group::Impl::cancel(std::uint64_t ticket) {
     return asking.mapped().call.complete(replica::no_introduction(asking.mapped().member.address));
   }
   if (auto early = early_.extract(ticket)) {
-    return early.mapped().go_on(Error{Errc::timed_out, detail::phrase::cancelled});
+    return early.mapped().go_on(Error{Errc::timed_out, "cancelled", Cause::cancelled});
   }
   if (replica()) replica()->cancel(ticket);
 }

@@ -2,7 +2,6 @@
 
 #include <utility>
 
-#include <libraft/detail/phrases.hpp>
 #include "node/node_impl.hpp"
 
 namespace raft {
@@ -26,8 +25,9 @@ std::unique_ptr<node::GroupRun> Group::Impl::end_run() {
   Status last = run->hosted().status();
   last.role = RoleNow::follower;
   last.leader = {};
-  last.peers.clear();
+  for (MemberStatus& member : last.members) member.replication.reset();
   last.waiting_for.clear();
+  last.waits_to_be_added = false;
   last.pending_proposals = last.pending_reads = 0;
   if (!last.failure) last.failure = Error{Errc::stopped, "the group is stopped"};
   publish(std::move(last));
@@ -58,8 +58,8 @@ void Group::Impl::opened() {
 void Group::Impl::tick(Instant now) {
   if (!early_.empty()) {
     const std::string missing = hosted().status().waiting_for;
-    end_early({Errc::no_leader,
-               detail::phrase::waiting_for + (missing.empty() ? "other nodes" : missing)},
+    end_early({Errc::no_leader, "waiting for " + (missing.empty() ? "other nodes" : missing),
+               Cause::not_started},
               now);
   }
   if (now < publish_again_) return;

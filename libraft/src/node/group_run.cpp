@@ -37,18 +37,6 @@ GroupRun::GroupRun(Node::Impl& node, const GroupOptions& options, MachinePtr mac
 
 Result<void> GroupRun::open() {
   if (const auto checked = replica::check(hosted_.options()); !checked) return checked.error();
-  // Refuse to bootstrap a group as its only member if this node has erased that group before. The
-  // group may still run on other nodes. Such a bootstrap contacts none of them, so it would create
-  // a second, independent log under the same group id.
-  const GroupId id = hosted_.id();
-  const Founding& how = hosted_.options().founding;
-  const bool founds_alone = how.bootstrap || how.initial_members.size() == 1;
-  if (founds_alone && !node_.directory().identity()->joining.contains(id) &&
-      storage::is_erased(engine_, id) && !storage::is_deleted(engine_, id)) {
-    return Error{Errc::conflict, "group " + to_string(id) +
-                                     " was erased on this node and may live on elsewhere: join it, "
-                                     "or create a group with another id"};
-  }
   return hosted_.open();
 }
 

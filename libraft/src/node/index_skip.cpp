@@ -5,87 +5,20 @@
 #include <utility>
 
 #include <libraft/offline.hpp>
-#include "node/data_directory.hpp"
 #include "replica/bootstrap/founding.hpp"
-#include "replica/lifecycle/first_state.hpp"
+#include "replica/bootstrap/recovery.hpp"
 #include "replica/repair/survivor.hpp"
 #include "storage/log_store.hpp"
+#include "storage/rocks/posix_files.hpp"
 
 namespace raft::node {
 namespace {
-
-constexpr std::size_t copied_at_once = std::size_t{1} << 20;
-
-/// A restored or recovered cluster should not reuse the former cluster's log indexes. So this
-/// returns `meta` with its index set to the higher one that index_after_skip() chooses. The caller
-/// must reset the log to start after the new index. Until then, the snapshot does not match the log
-/// and is not used.
-SnapshotMeta skipped(SnapshotMeta meta) {
-  meta.last.index = index_after_skip(meta.last.index, std::chrono::system_clock::now());
-  return meta;
-}
 
 /// Returns the metadata of the first snapshot of a new group that takes over an old group's
 /// `state`. Raises the index and term, so that the new group's log starts above the old group's.
 SnapshotMeta first_snapshot(SnapshotMeta state, Term known, std::vector<Member> founders) {
   state.last = entry_after_skip({std::max(known, state.last.term), state.last.index});
   return replica::with_founders(std::move(state), std::move(founders));
-}
-
-Result<void> apply_rest(replica::Machine& machine, const storage::LogStore& store, Index last) {
-  // The entries are applied a few at a time, since each reply may be large.
-  constexpr std::uint64_t entries_at_once = 64;
-  while (machine.applied().last.index < last) {
-    const Index first = machine.applied().last.index.next();
-    const auto entries =
-        store.read(first, std::min(last, Index{first.value + entries_at_once}), copied_at_once);
-    if (!entries) return entries.error();
-    if (entries->empty()) return Error{Errc::corrupt, "the log lacks entry " + to_string(first)};
-    if (const auto applied = machine.apply(*entries); !applied) return applied.error();
-  }
-  return {};
-}
-
-Result<void> load(replica::Machine& machine, const RecoveredLog& log,
-                  const storage::LogStore& store, storage::SnapshotFiles& files) {
-  std::optional<SnapshotInfo> newest;
-  return replica::lifecycle::load_machine(
-      machine, log, [&](Index index) { return store.read(index, index, 0); }, files, newest);
-}
-
-Result<Index> skip_log(storage::KvEngine& engine, GroupId group, storage::SnapshotFiles& files,
-                       StateMachine& state, NodeId self) {
-  storage::LogStore store(engine, group);
-  const Result<RecoveredLog> log = store.recover();
-  if (!log) return log.error();
-  // Require this node to be the sole member. The code below applies the whole log, and with other
-  // members some entries might be uncommitted.
-  const Membership& membership =
-      *(log->memberships.empty() ? log->base.membership : log->memberships.back()).membership;
-  if (membership.members.size() != 1 || !membership.is_voter(self)) {
-    return Error{Errc::conflict, "node " + to_string(self) + " is not the only member of group " +
-                                     to_string(group) + ": recover it first"};
-  }
-  const auto marks = files.marks();
-  if (!marks) return marks.error();
-  const replica::Survivor survivor = replica::judge_survivor(*marks, files);
-  replica::Machine machine(state);
-  Result<void> done = survivor.is_usable ? survivor.is_unused : survivor.is_usable;
-  if (done) done = load(machine, *log, store, files);
-  if (done) done = apply_rest(machine, store, log->last);
-  if (!done) return done.error();
-  Result<replica::Capture> capture = machine.capture();
-  if (!capture) return capture.error();
-  const Result<SnapshotMeta> base =
-      files.write(skipped(capture->meta), capture->records,
-                  [&](std::size_t max) { return capture->read(max); });
-  if (!base) return base.error();
-  PersistWork work;
-  work.base = *base;
-  storage::KvBatch batch;
-  store.stage(work, batch);
-  if (const auto written = engine.write(batch, true); !written) return written.error();
-  return base->last.index;
 }
 
 }  // namespace
@@ -141,11 +74,12 @@ Result<void> recover_group(GroupId lost, GroupId fresh, StateMachine& state, Mem
   if (!marks) return marks.error();
   if (auto usable = replica::judge_survivor(*marks, old_files).is_usable; !usable) return usable;
   replica::Machine machine(state);
-  Result<void> done = load(machine, *log, old_store, old_files);
+  Result<void> done = replica::Machine::check_unused(state);
+  if (done) done = replica::load_survivor(machine, *log, old_store, old_files);
   // Mark the old replica as retired, so that it cannot start again. A restart would be unsafe:
   // apply_rest() changes the state machine by applying entries that the old group may never commit.
   if (done) done = old_files.set_mark(storage::StateMark::retired, true);
-  if (done) done = apply_rest(machine, old_store, log->last);
+  if (done) done = replica::apply_rest(machine, old_store, log->last);
   if (!done) return done;
   Result<replica::Capture> capture = machine.capture();
   if (!capture) return capture.error();
@@ -203,27 +137,3 @@ Result<SnapshotMeta> import_backup(const std::string& path, const std::vector<Me
 }
 
 }  // namespace raft::node
-
-namespace raft {
-
-Result<Index> skip_indexes(const std::string& directory, StateMachine& machine, GroupId group) {
-  const auto folder = storage::PosixFiles::open_present(directory);
-  if (!folder) return folder.error();
-  const auto lock = storage::DirectoryLock::acquire(directory);
-  if (!lock) return lock.error();
-  const auto identity = storage::read_identity(**folder);
-  if (!identity) return identity.error();
-  storage::RocksOptions options;
-  options.folder = node::log_folder_in(directory);
-  if (!identity->has_value() || !std::filesystem::exists(options.folder + "/CURRENT")) {
-    return Error{Errc::data_missing, directory + " lacks the identity or the log of a node"};
-  }
-  const auto engine = storage::RocksEngine::open(options);
-  if (!engine) return engine.error();
-  const auto snapshots = storage::PosixFiles::open(node::snapshots_folder_in(directory));
-  if (!snapshots) return snapshots.error();
-  storage::SnapshotFiles files(**snapshots, group);
-  return node::skip_log(**engine, group, files, machine, (*identity)->node);
-}
-
-}  // namespace raft

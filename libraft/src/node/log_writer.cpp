@@ -17,9 +17,9 @@
 #include <ctime>
 #include <iomanip>
 #include <sstream>
-#include <thread>
 
 #include "util/printable.hpp"
+#include "util/threads.hpp"
 
 namespace raft {
 namespace {
@@ -160,10 +160,11 @@ void LogWriter::Output::write(std::string_view line) const {
 
 LogWriter::LogWriter(LogFormat format, LogLevels levels, int descriptor)
     : levels_(std::move(levels)), output_(new Output{format, descriptor}) {
-  std::thread([output = output_] {
+  const auto write_lines = [output = output_] {
     const auto work = asio::make_work_guard(output->context);
     output->context.run();
-  }).detach();
+  };
+  util::start_thread(write_lines).value().detach();
 }
 
 LogWriter::~LogWriter() {

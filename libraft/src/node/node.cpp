@@ -6,6 +6,7 @@
 
 #include "node/node_impl.hpp"
 #include "storage/posix.hpp"
+#include "util/threads.hpp"
 
 namespace raft {
 namespace {
@@ -77,10 +78,13 @@ Result<std::unique_ptr<Node>> Node::open_on(const Executor& executor, NodeOption
   util::Log log = log_of(options);
   auto directory = node::DataDirectory::open(options, log.named("storage"), converter);
   if (!directory) return directory.error();
-  auto impl =
-      std::make_unique<Impl>(executor, std::move(options), std::move(log), *std::move(directory));
-  if (const auto listening = impl->listen(); !listening) return listening.error();
-  return std::unique_ptr<Node>(new Node(std::move(impl)));
+  auto impl = util::with_threads([&]() -> Result<std::unique_ptr<Impl>> {
+    return std::make_unique<Impl>(executor, std::move(options), std::move(log),
+                                  *std::move(directory));
+  });
+  if (!impl) return impl.error();
+  if (const auto listening = (*impl)->listen(); !listening) return listening.error();
+  return std::unique_ptr<Node>(new Node(*std::move(impl)));
 }
 
 Node::Node(std::unique_ptr<Impl> impl) : impl_(std::move(impl)) {}

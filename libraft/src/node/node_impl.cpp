@@ -4,10 +4,9 @@
 #include <system_error>
 #include <utility>
 
-#include <libraft/detail/pem.hpp>
 #include <libraft/settings.hpp>
-#include "net/socket_options.hpp"
 #include "node/clock.hpp"
+#include "transport/tcp/socket_options.hpp"
 #include "util/assert.hpp"
 
 namespace raft {
@@ -25,34 +24,12 @@ class Completing {
   const bool before_;
 };
 
-detail::TlsVerdict judge(const net::TlsCredentials& credentials, const TlsFiles& files,
-                         const util::Log& log = {}) {
-  std::string skipped = detail::skipped_certificate(files.authority);
-  if (skipped.empty()) skipped = detail::skipped_certificate(files.certificate);
-  if (const auto [checked, is_not_yet_valid] = credentials.check(); !checked) {
-    return {Error{checked.code(), files.certificate + ": " + checked.error().detail +
-                                      (skipped.empty() ? "" : "; " + skipped)},
-            is_not_yet_valid};
-  }
-  if (!skipped.empty()) RAFT_LOG(log, warning, skipped);
-  return {};
-}
-
-Result<net::TlsCredentials> read_tls(const TlsFiles& files, const util::Log& log) {
-  auto credentials = net::TlsCredentials::read(files);
-  if (!credentials) return credentials;
-  const Result<void> accepted = judge(*credentials, files, log).accepted;
-  return accepted ? credentials : accepted.error();
-}
-
 }  // namespace
 
-detail::TlsVerdict detail::verdict_on(const TlsFiles& files) {
-  const auto credentials = net::TlsCredentials::read(files);
-  return credentials ? judge(*credentials, files) : TlsVerdict{credentials.error()};
+Result<void> check(const TlsFiles& files) {
+  const auto credentials = net::TlsCredentials::read_checked(files, {});
+  return credentials ? Result<void>{} : credentials.error();
 }
-
-Result<void> check(const TlsFiles& files) { return detail::verdict_on(files).accepted; }
 
 Node::Impl::Impl(const Executor& executor, NodeOptions options, util::Log log,
                  std::unique_ptr<node::DataDirectory> directory)
@@ -62,13 +39,22 @@ Node::Impl::Impl(const Executor& executor, NodeOptions options, util::Log log,
       directory_(std::move(directory)),
       workers_(std::max<std::size_t>(options_.worker_threads, 1)),
       stall_watch_(workers_.pool(), log_),
-      storage_thread_(directory_->engine(), directory_->log_folder(),
+      folder_watch_(workers_.pool(), *directory_, options_.store_dirs),
+      storage_thread_(directory_->engine(), directory_->log_folder().pinned(),
                       {.store_folders = options_.store_dirs}),
       host_(*this, *directory_, log_),
       transport_(strand_.executor(), options_.id, net::TcpOptions{}, host_, log.named("net")),
       timer_(strand_.executor()) {
   find_stored_groups();
   publish();
+  folder_watch_.start([this](const Error& why) {
+    const auto work = strand_.work();
+    if (alive_.expired()) return false;
+    strand_.post([this, alive = alive_, why] {
+      if (!alive.expired()) lost_folder(why);
+    });
+    return true;
+  });
 }
 
 // In this order: refuse new requests, complete pending ones, join the threads, and only then
@@ -86,21 +72,23 @@ Node::Impl::~Impl() {
 
 Result<void> Node::Impl::listen() {
   if (options_.tls) {
-    auto credentials = read_tls(*options_.tls, log_);
+    auto credentials = net::TlsCredentials::read_checked(*options_.tls, log_);
     if (!credentials) return credentials.error();
     transport_.set_tls(*std::move(credentials));
   }
-  return options_.listen.empty() ? Result<void>{} : transport_.listen(options_.listen);
+  const net::Reach reach = net::reach_of(options_);
+  return options_.listen.empty() ? net::check_shared_port(reach, options_.advertise)
+                                 : transport_.listen(options_.listen, reach);
 }
 
 bool Node::Impl::recognizes(unsigned char first_byte) const {
   constexpr unsigned char of_tls_handshake = 0x16;
-  constexpr unsigned char of_frame = 0xb5;  // See wire/frame.cpp.
+  constexpr unsigned char of_frame = 0xb5;  // See transport/frame.cpp.
   return first_byte == (options_.tls ? of_tls_handshake : of_frame);
 }
 
 Result<void> Node::Impl::adopt(int descriptor) {
-  auto socket = net::stream_of(strand_.executor(), descriptor);
+  auto socket = net::stream_of(strand_.executor(), descriptor, net::reach_of(options_));
   if (!socket) return socket.error();
   const auto work = strand_.work();
   if (alive_.expired()) return {};
@@ -112,7 +100,7 @@ Result<void> Node::Impl::adopt(int descriptor) {
 
 Result<void> Node::Impl::reload_tls() {
   if (!options_.tls) return {};
-  auto credentials = read_tls(*options_.tls, log_);
+  auto credentials = net::TlsCredentials::read_checked(*options_.tls, log_);
   if (!credentials) return credentials.error();
   strand_.dispatch([this, alive = alive_, credentials = *std::move(credentials)] {
     if (!alive.expired()) transport_.set_tls(credentials);
@@ -161,12 +149,15 @@ void Node::Impl::tick() {
 
 void Node::Impl::opened(GroupId group) { groups_.at(group)->opened(); }
 
+void Node::Impl::report_failure(GroupId group, const Error& why) {
+  if (!options_.on_failure) return;
+  strand_.post([alive = alive_, call = options_.on_failure, group, why] {
+    if (!alive.expired()) call(group, why);
+  });
+}
+
 void Node::Impl::failed(GroupId group, const Error& why) {
-  if (options_.on_failure) {
-    strand_.post([alive = alive_, call = options_.on_failure, group, why] {
-      if (!alive.expired()) call(group, why);
-    });
-  }
+  report_failure(group, why);
   groups_.at(group)->publish_status();
   groups_.at(group)->end_early(why);
 }
@@ -179,12 +170,25 @@ void Node::Impl::leader_changed(GroupId group, NodeId leader, Term term) {
   });
 }
 
+// The watch repeats its report, so a group that is just starting fails too.
+void Node::Impl::lost_folder(const Error& why) {
+  const bool is_news = !std::exchange(has_lost_folder_, true);
+  if (is_news && groups_.empty()) {
+    RAFT_LOG(log_, error, why.detail);
+    report_failure(GroupId{}, why);
+  }
+  const Completing completing(is_completing_);
+  for (const auto& [id, group] : groups_) host_.failed(id, why);
+}
+
 // --- stopping ---
 
 void Node::Impl::stop(Duration grace, node::Call<> call) {
   if (is_stopped_ || stopping_) return call.complete_later(node::node_stopped());
   refuse_groups();
   take_in_groups();
+  // The stores are about to close, which writes to their folders.
+  if (const Result<void> checked = folder_watch_.check(); !checked) lost_folder(checked.error());
   stopping_ = std::move(call);
   host_.stop(replica::after(now(), grace));
   for (auto& [id, group] : groups_) group->end_early(node::node_stopped());

@@ -9,14 +9,15 @@
 #include <vector>
 
 #include <libraft/node.hpp>
-#include "net/tcp_transport.hpp"
 #include "node/call.hpp"
 #include "node/data_directory.hpp"
+#include "node/folder_watch.hpp"
 #include "node/group_impl.hpp"
 #include "node/stall_watch.hpp"
 #include "node/workers.hpp"
 #include "replica/host/host.hpp"
-#include "storage/storage_thread.hpp"
+#include "storage/rocks/storage_thread.hpp"
+#include "transport/tcp/tcp_transport.hpp"
 #include "util/log.hpp"
 #include "util/mutex.hpp"
 
@@ -120,6 +121,8 @@ class Node::Impl final : private replica::HostDriver {
   void turn();
   void schedule_tick();
   void tick();
+  void report_failure(GroupId group, const Error& why);
+  void lost_folder(const Error& why);
   void finish_stopping();
   void refuse_groups();
   void publish();
@@ -132,6 +135,7 @@ class Node::Impl final : private replica::HostDriver {
   std::unique_ptr<node::DataDirectory> directory_;
   node::Workers workers_;
   node::StallWatch stall_watch_;
+  node::FolderWatch folder_watch_;
   node::Confirmations confirmations_{strand_, alive_};
   storage::StorageThread storage_thread_;
   replica::Host host_;
@@ -143,6 +147,7 @@ class Node::Impl final : private replica::HostDriver {
   bool is_ticking_ = false;
   bool turn_scheduled_ = false;
   bool is_stopped_ = false;
+  bool has_lost_folder_ = false;
   bool is_completing_ = false;  ///< Callers' handlers run, which must not destroy the node.
   std::optional<node::Call<>> stopping_;  ///< Completes once the node has stopped.
 

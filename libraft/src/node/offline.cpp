@@ -13,8 +13,8 @@
 #include "replica/repair/survivor.hpp"
 #include "storage/boot_mark.hpp"
 #include "storage/log_store.hpp"
+#include "storage/rocks/wal_tail.hpp"
 #include "storage/snapshot_files.hpp"
-#include "storage/wal_tail.hpp"
 
 namespace raft {
 namespace {
@@ -43,6 +43,8 @@ class Examination {
   Inspection found;
   /// The groups on which no cluster can be founded. The others are not affected.
   std::map<GroupId, Error> unusable;
+  /// Why the log could not be examined, although it may be sound.
+  std::optional<Error> hindrance;
 
  private:
   void wrong(const Error& error) {
@@ -67,6 +69,7 @@ class Examination {
       wrong(checked.error());
     }
     const auto engine = storage::RocksEngine::open(options);
+    if (!engine && engine.code() == Errc::busy) hindrance = engine.error();
     if (!engine) return wrong(engine.error());
     if (identity) {
       const auto checked = storage::check_boot(**engine, {identity->boot.value + 1});
@@ -155,6 +158,20 @@ const Member* find_member(const std::map<GroupId, GroupFiles>& groups, NodeId id
   return found;
 }
 
+/// Makes the next start of each group skip indexes. That needs the group's state machine.
+Result<void> mark_recovered(const storage::OpenFolder& directory,
+                            const std::map<GroupId, GroupFiles>& groups) {
+  const auto snapshots = directory.make_within("snapshots");
+  const auto folder = snapshots ? storage::PosixFiles::open(*snapshots) : snapshots.error();
+  if (!folder) return folder.error();
+  for (const auto& [id, group] : groups) {
+    if (group.last == Index{}) continue;
+    storage::SnapshotFiles files(**folder, id);
+    if (auto marked = files.set_mark(storage::StateMark::recovered, true); !marked) return marked;
+  }
+  return {};
+}
+
 /// The operator has chosen this state, so the new cluster begins without a doubt.
 Result<void> trust_state(const std::string& directory, GroupId group) {
   const auto folder = storage::PosixFiles::open_present(node::snapshots_folder_in(directory));
@@ -222,6 +239,7 @@ Result<Inspection> inspect(const std::string& directory, MachineKind machine) {
                                   : read.error().detail);
   }
   examination.examine_data(identity);
+  if (examination.hindrance) return *examination.hindrance;
   for (const auto& [group, why] : examination.unusable) found.findings.push_back(why.detail);
   return std::move(found);
 }
@@ -253,7 +271,8 @@ Result<ClusterId> recover(const std::string& directory, NodeId node, MachineKind
   if (const auto present = storage::DirectoryLock::share(directory); !present) {
     return present.error();
   }
-  const auto lock = storage::DirectoryLock::acquire(directory);
+  const auto folder = storage::OpenFolder::open(directory);
+  const auto lock = folder ? storage::DirectoryLock::acquire(*folder) : folder.error();
   if (!lock) return lock.error();
   Examination examination(directory, machine);
   const auto read = examination.identity();
@@ -264,6 +283,7 @@ Result<ClusterId> recover(const std::string& directory, NodeId node, MachineKind
                                      ", not to node " + to_string(node)};
   }
   examination.examine_data(identity);
+  if (examination.hindrance) return *examination.hindrance;
   if (!examination.found.findings.empty()) {
     return Error{Errc::corrupt, examination.found.findings.front()};
   }
@@ -288,6 +308,7 @@ Result<ClusterId> recover(const std::string& directory, NodeId node, MachineKind
   options.folder = node::log_folder_in(directory);
   const auto engine = storage::RocksEngine::open(options);
   if (!engine) return engine.error();
+  if (const auto checked = folder->check_path(); !checked) return checked.error();
   if (!identity) {
     const auto boot = storage::last_boot(**engine);
     if (!boot) return boot.error();
@@ -307,19 +328,22 @@ Result<ClusterId> recover(const std::string& directory, NodeId node, MachineKind
     term = node::term_after_skip(term, std::chrono::system_clock::now());
     if (log->last > Index{}) store.stage(replica::founding_work(*log, node, {self}), batch);
   }
+  // The marks come first, so that no crash leaves a new cluster without them.
+  if (const auto marked = mark_recovered(*folder, groups); !marked) return marked.error();
   if (const auto written = (*engine)->write(batch, true); !written) return written.error();
 
   // The next start would repair an old identity, but not a missing one.
   identity->cluster = cluster;
   identity->joining.clear();
-  const auto files = storage::PosixFiles::open_present(directory);
+  const auto files = storage::PosixFiles::open(*folder);
   if (!files) return files.error();
   if (const auto written = storage::write_identity(**files, *identity); !written) {
     return written.error();
   }
   for (const auto& [id, group] : groups) {
     if (group.doubt.empty()) continue;
-    if (const auto trusted = trust_state(directory, id); !trusted) return trusted.error();
+    const auto trusted = folder->shown(trust_state(folder->pinned(), id));
+    if (!trusted) return trusted.error();
   }
   return cluster;
 }

@@ -21,6 +21,7 @@
 #include "node/pending_call.hpp"
 #include "server/port.hpp"
 #include "util/mutex.hpp"
+#include "util/threads.hpp"
 
 namespace raft {
 namespace {
@@ -50,7 +51,7 @@ ServerOptions completed(ServerOptions options) {
   const auto own = options.members.find(options.id);
   if (own == options.members.end()) {
     throw invalid("node " + std::to_string(options.id) + " is not among the members " +
-                  names_of(options.members));
+                  names_of(options.members) + ": add its own address to the list");
   }
   options.node.advertise = own->second;
   if (options.node.listen.empty()) options.node.listen = own->second;
@@ -135,7 +136,7 @@ RealPort::RealPort(ServerOptions options, StateMachine& machine) {
   node_ = Node::open(context_, std::move(options.node)).value();
   group_ = node_->start_group(std::move(options.group), machine).value();
   if (options.control_socket) control_socket_ = node_->open_control_socket({group_->id()});
-  thread_ = std::thread([this] { context_.run(); });
+  thread_ = util::start_thread([this] { context_.run(); }).value();
 }
 
 RealPort::~RealPort() {

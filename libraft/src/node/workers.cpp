@@ -5,6 +5,15 @@
 
 namespace raft::node {
 
+Workers::Workers(std::size_t threads) : threads_per_group_(threads) {
+  try {
+    while (threads_.size() < threads) threads_.emplace_back([this] { pool_.attach(); });
+  } catch (...) {
+    join();
+    throw;
+  }
+}
+
 void Workers::tick(Instant now, std::size_t groups) {
   constexpr Duration patience = std::chrono::milliseconds(50);
   // Only jobs longer than this make the pool grow. If shorter jobs queue, the CPU is the
@@ -23,7 +32,7 @@ void Workers::tick(Instant now, std::size_t groups) {
   }
   if (now - waiting_since_ < patience || threads() >= threads_per_group_ * groups) return;
   try {
-    added_.emplace_back([this] { pool_.attach(); });
+    threads_.emplace_back([this] { pool_.attach(); });
   } catch (const std::system_error&) {
     // The system refuses another thread, so the jobs wait for the existing threads.
     waiting_since_ = now;
@@ -32,8 +41,7 @@ void Workers::tick(Instant now, std::size_t groups) {
 
 void Workers::join() {
   pool_.stop();
-  for (std::thread& thread : std::exchange(added_, {})) thread.join();
-  pool_.join();
+  for (std::thread& thread : std::exchange(threads_, {})) thread.join();
 }
 
 }  // namespace raft::node

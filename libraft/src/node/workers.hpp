@@ -18,7 +18,9 @@ namespace raft::node {
 /// some groups do not hold up the others. Added threads stay until join().
 class Workers {
  public:
-  explicit Workers(std::size_t threads) : threads_per_group_(threads), pool_(threads) {}
+  /// Throws std::system_error if the system refuses a thread.
+  explicit Workers(std::size_t threads);
+  ~Workers() { join(); }
 
   /// Any thread may call this.
   template <class Job>
@@ -35,15 +37,16 @@ class Workers {
   /// Waits for the running jobs, and drops the queued ones.
   void join();
 
-  std::size_t threads() const { return threads_per_group_ + added_.size(); }
+  std::size_t threads() const { return threads_.size(); }
   boost::asio::thread_pool& pool() { return pool_; }
 
  private:
   const std::size_t threads_per_group_;
   std::atomic<std::uint64_t> given_{0};
   std::atomic<std::uint64_t> finished_{0};
-  boost::asio::thread_pool pool_;
-  std::vector<std::thread> added_;
+  /// Asio's pool starts no thread itself, because its constructor hangs if one is refused.
+  boost::asio::thread_pool pool_{0};
+  std::vector<std::thread> threads_;
 
   Instant waiting_since_{};            ///< When jobs began to queue continuously behind long jobs.
   std::uint64_t finished_before_ = 0;  ///< How many jobs had finished at `waiting_since_`.

@@ -5,7 +5,6 @@
 #include <string>
 #include <utility>
 
-#include <libraft/detail/phrases.hpp>
 #include <libraft/session_pool.hpp>
 #include "server/port.hpp"
 #include "util/mutex.hpp"
@@ -25,13 +24,12 @@ Failure invalid(const std::string& why) { return Failure({Errc::invalid_argument
 /// Reports a "cancelled" error as a missed deadline. The user did not cancel the request:
 /// ServerPort did when the deadline passed.
 Error without_cancellation(const Error& error) {
-  return error.detail == detail::phrase::cancelled
-             ? Error{error.code, "no answer within the deadline"}
-             : error;
+  return error.cause == Cause::cancelled ? Error{error.code, "no answer within the deadline"}
+                                         : error;
 }
 
 bool awaits_restore(const Result<void>& changed) {
-  return !changed && changed.error().detail.find(detail::phrase::is_restoring) != std::string::npos;
+  return !changed && changed.error().cause == Cause::member_restoring;
 }
 
 }  // namespace
@@ -172,8 +170,9 @@ Failure Server::Impl::explained(const Error& error) {
   const Status now = port_->status(std::chrono::milliseconds(100));
   if (now.failure) {
     const bool is_open = error.code == Errc::unknown_outcome;
-    return Failure(
-        {error.code, now.failure->detail + (is_open ? "; this request may be executed" : "")});
+    return Failure({error.code,
+                    now.failure->detail + (is_open ? "; this request may be executed" : ""),
+                    now.failure->cause});
   }
   std::string text = message(error.code);
   if (!error.detail.empty()) {
@@ -182,11 +181,12 @@ Failure Server::Impl::explained(const Error& error) {
     text = is_vague ? error.detail : text + " (" + error.detail + ")";
   }
   if (error.code == Errc::version_too_old) {
+    if (!error.detail.empty())
+      return Failure({error.code, message(error.code) + ("; " + error.detail)});
     text += "; the cluster has version " + to_string(now.version);
     if (!now.version_waits_for.empty()) text += ", and " + now.version_waits_for;
   } else if (!now.waiting_for.empty()) {
-    if (!error.detail.starts_with(detail::phrase::waiting_for))
-      text += "; waiting for " + now.waiting_for;
+    if (error.cause != Cause::not_started) text += "; waiting for " + now.waiting_for;
   } else if (now.voters_reached < now.voters_needed) {
     for (const TransportStatus::Peer& peer : port_->peers()) {
       if (peer.connected) continue;
@@ -194,7 +194,7 @@ Failure Server::Impl::explained(const Error& error) {
       if (!peer.last_error.empty()) text += ": " + peer.last_error;
     }
   }
-  return Failure({error.code, text});
+  return Failure({error.code, text, error.cause});
 }
 
 // --- the public Server class ---

@@ -8,15 +8,13 @@
 #include <functional>
 #include <span>
 
-#include <libraft/detail/diagnosis.hpp>
-#include <libraft/detail/metrics_page.hpp>
+#include <libraft/metrics_page.hpp>
 
 namespace raft {
 namespace {
 
-using detail::has_answered;
-using detail::label;
-using detail::peer_label;
+using metrics::label;
+using metrics::peer_label;
 
 double seconds_of(Duration duration) { return std::chrono::duration<double>(duration).count(); }
 
@@ -83,7 +81,7 @@ class NodeMetrics {
     family(name, "histogram", help, [&](const Status& status) {
       const Histogram& values = status.counters.*field;
       for (const Bucket& bucket : buckets) {
-        page_.sample(values.at_most(bucket.at_most), label("le", detail::decimal(bucket.bound, 6)),
+        page_.sample(values.at_most(bucket.at_most), label("le", metrics::decimal(bucket.bound, 6)),
                      "_bucket");
       }
       page_.sample(values.count(), label("le", "+Inf"), "_bucket");
@@ -92,16 +90,21 @@ class NodeMetrics {
     });
   }
 
-  void peer_gauge(Text name, Text help, const std::function<void(const PeerStatus&)>& sample) {
-    family(name, "gauge", help,
-           [&](const Status& status) { std::ranges::for_each(status.peers, sample); });
+  /// On the leader, `sample` gets each other member and its label.
+  void peer_gauge(Text name, Text help,
+                  const std::function<void(const Replication&, const std::string&)>& sample) {
+    family(name, "gauge", help, [&](const Status& status) {
+      for (const MemberStatus& member : status.members) {
+        if (member.replication) sample(*member.replication, peer_label(member.id));
+      }
+    });
   }
 
   /// Leaves out the members whose health this node does not know.
   template <class Value>
   void health_gauge(Text name, Text help, Value value) {
     family(name, "gauge", help, [&](const Status& status) {
-      for (const MemberVersion& member : status.member_versions) {
+      for (const MemberStatus& member : status.members) {
         if (member.health) page_.sample(value(*member.health), peer_label(member.id));
       }
     });
@@ -158,7 +161,7 @@ class NodeMetrics {
           [](const Status& of) { return Number{!of.version_waits_for.empty()}; });
     family("raft_member_accepted_version", "gauge",
            "The newest cluster version that each connected member allows.", [&](const Status& of) {
-             for (const MemberVersion& member : of.member_versions) {
+             for (const MemberStatus& member : of.members) {
                if (member.accepted) sample(*member.accepted, peer_label(member.id) + ",");
              }
            });
@@ -217,7 +220,7 @@ class NodeMetrics {
     family("raft_comparison_absent", "gauge",
            "1 if the peer sent no hash in the last comparison of the replicas.",
            [&](const Status& of) {
-             for (const MemberVersion& member : of.member_versions) {
+             for (const MemberStatus& member : of.members) {
                const bool is_absent =
                    of.comparison && std::ranges::count(of.comparison->absent, member.id) != 0;
                page_.sample(Number{is_absent}, peer_label(member.id));
@@ -228,46 +231,48 @@ class NodeMetrics {
   void write_peers() {
     peer_gauge("raft_peer_answered",
                "On the leader: 1 once the peer has acknowledged entries to this leader.",
-               [&](const PeerStatus& peer) {
-                 page_.sample(Number{has_answered(peer)}, peer_label(peer.id));
+               [&](const Replication& peer, const std::string& labels) {
+                 page_.sample(Number{peer.has_answered()}, labels);
                });
     family("raft_peer_lag_entries", "gauge", "On the leader: entries not yet on a peer's disk.",
            [&](const Status& of) {
-             for (const PeerStatus& peer : of.peers) {
-               if (!has_answered(peer)) continue;
-               page_.sample(distance(peer.match, of.last_index), peer_label(peer.id));
+             for (const MemberStatus& member : of.members) {
+               const std::optional<Replication>& peer = member.replication;
+               if (!peer || !peer->has_answered()) continue;
+               page_.sample(distance(peer->match, of.last_index), peer_label(member.id));
              }
            });
     peer_gauge("raft_peer_snapshot_failed",
                "On the leader: 1 while the peer fails to get a snapshot.",
-               [&](const PeerStatus& peer) {
-                 page_.sample(Number{peer.snapshot_failed}, peer_label(peer.id));
+               [&](const Replication& peer, const std::string& labels) {
+                 page_.sample(Number{peer.snapshot_failed}, labels);
                });
     peer_gauge("raft_peer_round_trip_seconds",
                "On the leader: the smoothed round-trip time to the peer.",
-               [&](const PeerStatus& peer) {
+               [&](const Replication& peer, const std::string& labels) {
                  if (peer.round_trip == Duration{0}) return;
-                 page_.sample(seconds_of(peer.round_trip), peer_label(peer.id));
+                 page_.sample(seconds_of(peer.round_trip), labels);
                });
     peer_gauge("raft_peer_contact_seconds",
                "On the leader: the time since it last heard from the peer.",
-               [&](const PeerStatus& peer) {
-                 if (!has_answered(peer)) return;
-                 page_.sample(seconds_of(peer.since_contact), peer_label(peer.id));
+               [&](const Replication& peer, const std::string& labels) {
+                 if (!peer.has_answered()) return;
+                 page_.sample(seconds_of(peer.since_contact), labels);
                });
   }
 
   void write_member_health() {
-    family("raft_member_health", "gauge", "1 for the state of a member, as this node knows it.",
-           [&](const Status& of) {
-             for (const MemberVersion& member : of.member_versions) {
-               const Text present = detail::health_state(of, transport_, member);
-               for (const Text state : detail::health_states) {
-                 page_.sample(Number{state == present},
-                              peer_label(member.id) + "," + label("state", state));
-               }
-             }
-           });
+    family(
+        "raft_member_health", "gauge", "1 for the state of a member, as this node knows it.",
+        [&](const Status& of) {
+          for (const MemberStatus& member : of.members) {
+            using enum MemberState;
+            for (const MemberState state : {ok, slow, storage_full, restoring, healing, silent}) {
+              page_.sample(Number{state == member.state},
+                           peer_label(member.id) + "," + label("state", to_string(state)));
+            }
+          }
+        });
     health_gauge("raft_member_applied_index",
                  "The index of the last entry that a member has applied.",
                  [](const MemberHealth& health) { return health.applied.value; });
@@ -299,7 +304,7 @@ class NodeMetrics {
 
   const std::vector<Status>& groups_;
   const TransportStatus& transport_;
-  detail::MetricsPage page_;
+  metrics::Page page_;
 };
 
 }  // namespace

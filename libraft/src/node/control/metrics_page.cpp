@@ -1,36 +1,36 @@
-#include <libraft/detail/metrics_page.hpp>
+#include <libraft/metrics_page.hpp>
 
 #include <array>
 #include <charconv>
 
-namespace raft::detail {
+namespace raft::metrics {
 
-void MetricsPage::family(std::string_view name, std::string_view type, std::string_view help) {
+void Page::family(std::string_view name, std::string_view type, std::string_view help) {
   name_ = name;
   group_ = {};
   text_.append("# HELP ").append(name).append(" ").append(help).append("\n");
   text_.append("# TYPE ").append(name).append(" ").append(type).append("\n");
 }
 
-void MetricsPage::sample(std::uint64_t value, std::string_view labels, std::string_view suffix) {
+void Page::sample(std::uint64_t value, std::string_view labels, std::string_view suffix) {
   line(std::to_string(value), labels, suffix);
 }
 
-void MetricsPage::sample(double value, std::string_view labels, std::string_view suffix) {
+void Page::sample(double value, std::string_view labels, std::string_view suffix) {
   line(decimal(value, 9), labels, suffix);
 }
 
-void MetricsPage::gauge(std::string_view name, std::string_view help, std::uint64_t value) {
+void Page::gauge(std::string_view name, std::string_view help, std::uint64_t value) {
   family(name, "gauge", help);
   sample(value);
 }
 
-void MetricsPage::counter(std::string_view name, std::string_view help, std::uint64_t value) {
+void Page::counter(std::string_view name, std::string_view help, std::uint64_t value) {
   family(name, "counter", help);
   sample(value);
 }
 
-void MetricsPage::line(std::string_view value, std::string_view labels, std::string_view suffix) {
+void Page::line(std::string_view value, std::string_view labels, std::string_view suffix) {
   text_.append(name_).append(suffix);
   if (group_ != GroupId{}) {
     text_.append("{").append(label("group", to_string(group_)));
@@ -54,4 +54,4 @@ std::string label(std::string_view name, std::string_view value) {
 
 std::string peer_label(NodeId peer) { return label("peer", to_string(peer)); }
 
-}  // namespace raft::detail
+}  // namespace raft::metrics

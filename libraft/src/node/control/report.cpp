@@ -1,12 +1,10 @@
-#include "control/report.hpp"
+#include "node/control/report.hpp"
 
 #include <algorithm>
 #include <chrono>
 #include <set>
 
-#include <libraft/detail/diagnosis.hpp>
-#include <libraft/detail/phrases.hpp>
-#include "control/advice.hpp"
+#include "node/control/advice.hpp"
 #include "util/printable.hpp"
 
 namespace raft::control {
@@ -25,19 +23,12 @@ const typename Items::value_type* find_by_id(const Items& items, NodeId id) {
   return found == items.end() ? nullptr : &*found;
 }
 
-/// The handshake's refusal reaches the status only as text. A node that has lost its disk is also
-/// of the wrong cluster, so the text must name a cluster for both sides.
-bool is_of_other_cluster(const TransportStatus::Peer& peer) {
-  namespace phrase = detail::phrase;
-  const std::string refusal = std::string(phrase::wrong_cluster) + ", " + phrase::this_is_cluster;
-  return !peer.connected && peer.last_error.find(refusal) != std::string::npos &&
-         !peer.last_error.ends_with(phrase::no_cluster);
-}
-
-/// Stricter than detail::is_heard(), whose three seconds pass only while a group is awake.
-bool is_away(const Status& status, const TransportStatus& transport, NodeId id) {
-  const PeerStatus* const peer = find_by_id(status.peers, id);
-  return !detail::is_heard(status, transport, id) || (peer != nullptr && peer->is_silent);
+/// Whether the next stop of a voter could cost the majority for want of this member. Stricter than
+/// MemberState::silent, since a new leader cannot tell yet whether a member runs the group.
+bool cannot_be_counted_on(const MemberStatus& member) {
+  const std::optional<Replication>& peer = member.replication;
+  return member.state == MemberState::silent ||
+         (peer && (peer->is_overdue || !peer->has_answered()));
 }
 
 class Reporter {
@@ -84,7 +75,7 @@ class Reporter {
   }
 
   void report_certificate(const TransportStatus::Certificate& first) {
-    const std::string warning = detail::expiry_warning(first.expires_at - view_.unix_seconds);
+    const std::string warning = expiry_warning(first.expires_at - view_.unix_seconds);
     if (warning.empty()) return;
     const std::string owner = first.authority.empty() ? "this node" : "the CA " + first.authority;
     trouble("the certificate of " + owner + warning,
@@ -127,19 +118,19 @@ class Reporter {
     std::string text = member.role == Role::learner ? "learner" : "voter";
     if (member.id == status.leader) text += ", leader";
     if (member.id == status.id) text += ", this node";
-    if (is_away(status, view_.transport, member.id)) return text + ", AWAY";
-    if (const PeerStatus* peer = find_by_id(status.peers, member.id)) {
+    const MemberStatus known = status.member(member.id);
+    if (known.state == MemberState::silent) return text + ", AWAY";
+    if (const std::optional<Replication>& peer = known.replication) {
       if (peer->receiving_snapshot) {
         text += ", has " + std::to_string(peer->snapshot_bytes_sent) + " of a snapshot's " +
                 std::to_string(peer->snapshot_bytes_total) + " bytes";
-      } else if (detail::has_answered(*peer)) {
+      } else if (peer->has_answered()) {
         text += ", " + std::to_string(distance(peer->match, status.last_index)) + " entries behind";
       }
     }
-    const std::optional<MemberHealth> health = status.health_of(member.id);
-    if (!health) return text;
-    return text + ", applied " + to_string(health->applied) +
-           (health->is_restoring ? ", restores a snapshot" : "");
+    if (!known.health) return text;
+    return text + ", applied " + to_string(known.health->applied) +
+           (known.state == MemberState::restoring ? ", restores a snapshot" : "");
   }
 
   /// For a node that cannot go on with its group. It cannot know whether its copy is the last, or
@@ -185,7 +176,7 @@ class Reporter {
   /// These change no exit code, because a probe must not restart the node for them.
   void report_warnings(const Status& status) {
     if (status.receiving_bytes_total != 0 ||
-        status.health_of(status.id).value_or(MemberHealth{}).is_restoring) {
+        status.member(status.id).state == MemberState::restoring) {
       trouble("this node catches up from a snapshot", "Stop no other node until this succeeds",
               command(status, "status " + directory_ + " --wait=10m --healthy"));
     }
@@ -218,7 +209,7 @@ class Reporter {
                   again);
     }
     // The delay lingers after a stall has ended, so entries must also be waiting.
-    const std::optional<MemberHealth> own = status.health_of(status.id);
+    const std::optional<MemberHealth> own = status.member(status.id).health;
     if (own && own->apply_delay > apply_delay_max && status.applied < status.commit) {
       const auto seconds = std::chrono::floor<std::chrono::seconds>(own->apply_delay).count();
       own_trouble("an entry has waited " + std::to_string(seconds) + " s for the state machine",
@@ -239,7 +230,7 @@ class Reporter {
 
   void report_leadership(const Status& status) {
     const std::string ask_others = command(status, std::string("status ") + other_directory);
-    if (status.waiting_for.ends_with(detail::phrase::to_reach_it_at + view_.identity.address)) {
+    if (status.waits_to_be_added) {
       own_trouble(
           "waiting for " + status.waiting_for, "If this lasts, run this on a member",
           command(status, std::string("add ") + other_directory + " " + to_string(status.id) + " " +
@@ -247,22 +238,24 @@ class Reporter {
     } else if (!status.waiting_for.empty()) {
       own_trouble("waiting for " + status.waiting_for,
                   "If this lasts, see whether the other nodes run, and ask them", ask_others);
-    } else if (!status.leader && std::ranges::any_of(view_.transport.peers, is_of_other_cluster)) {
+    } else if (!status.leader && std::ranges::any_of(view_.transport.peers,
+                                                     &TransportStatus::Peer::is_of_other_cluster)) {
       own_trouble("there is no leader, and a member now belongs to another cluster",
                   "Keep this node's data, and ask the other nodes", ask_about_all_groups);
     } else if (!status.leader && status.voters_reached < status.voters_needed) {
-      report_cut_off(status, detail::why_no_leader(status));
+      report_cut_off(status, why_no_leader(status));
     } else if (!status.leader) {
-      own_trouble(detail::why_no_leader(status), "If this lasts, ask the other nodes", ask_others);
+      own_trouble(why_no_leader(status), "If this lasts, ask the other nodes", ask_others);
     }
   }
 
   void report_peer(const Status& status, NodeId id) {
     const std::string node = "node " + to_string(id);
     const std::string ask_it = command(status, std::string("status ") + other_directory);
-    if (is_away(status, view_.transport, id)) {
+    const MemberStatus member = status.member(id);
+    if (member.state == MemberState::silent) {
       const TransportStatus::Peer* link = find_by_id(view_.transport.peers, id);
-      if (link != nullptr && is_of_other_cluster(*link)) {
+      if (link != nullptr && link->is_of_other_cluster) {
         trouble(
             node + " belongs to a second cluster, and both may take commands: " + link->last_error,
             "Ask that node on its host", ask_about_all_groups);
@@ -279,15 +272,15 @@ class Reporter {
       return trouble(what, "Start or restart it. Only if its disk or its host is lost, run",
                      command(status, "remove " + directory_ + " " + to_string(id)));
     }
-    const MemberHealth health = status.health_of(id).value_or(MemberHealth{});
-    const PeerStatus* peer = find_by_id(status.peers, id);
+    const MemberHealth health = member.health.value_or(MemberHealth{});
     const auto note = [&](bool holds, const char* what) {
       if (holds) trouble(node + what, "Ask that node on its host", ask_it);
     };
     note(health.is_short, " is short of disk space");
     note(health.is_healing, " has no usable state, and heals");
     note(health.is_slow, " has a much slower disk or state machine than the others");
-    note(peer != nullptr && peer->snapshot_failed, " needs a snapshot, whose transfer has failed");
+    note(member.replication && member.replication->snapshot_failed,
+         " needs a snapshot, whose transfer has failed");
   }
 
   const NodeView& view_;
@@ -307,12 +300,8 @@ std::vector<std::string> health_problems(NodeView view) {
   std::set<NodeId> away;
   for (const Status& status : view.groups) {
     const Membership& membership = *status.membership.membership;
-    for (const Member& member : membership.members) {
-      if (!membership.is_voter(member.id)) continue;
-      // A new leader cannot tell yet whether a peer that has not answered it runs the group.
-      const PeerStatus* const peer = find_by_id(status.peers, member.id);
-      const bool is_unheard = peer != nullptr && !detail::has_answered(*peer);
-      if (is_unheard || is_away(status, view.transport, member.id)) away.insert(member.id);
+    for (const MemberStatus& member : status.members) {
+      if (membership.is_voter(member.id) && cannot_be_counted_on(member)) away.insert(member.id);
     }
   }
   std::vector<std::string> problems;

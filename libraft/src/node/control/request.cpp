@@ -1,4 +1,4 @@
-#include "control/request.hpp"
+#include "node/control/request.hpp"
 
 #include <algorithm>
 #include <array>
@@ -7,7 +7,6 @@
 #include <deque>
 #include <map>
 
-#include <libraft/detail/secrets.hpp>
 #include <libraft/settings.hpp>
 
 namespace raft::control {
@@ -66,7 +65,7 @@ std::string shown(const std::string& word) {
   const bool is_flag = word.starts_with('-') && !word.starts_with("---");
   if (is_flag && !word.starts_with("--")) plain = plain.substr(0, 2);
   if (is_flag ? plain.size() >= 32 : plain != word || word.size() >= 16) {
-    return detail::hidden_secret();
+    return hidden_secret();
   }
   return "'" + plain + (plain == word ? "'" : word[plain.size()] == '=' ? "=...'" : "...'");
 }

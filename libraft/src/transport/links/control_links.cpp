@@ -1,4 +1,4 @@
-#include "wire/links/control_links.hpp"
+#include "transport/links/control_links.hpp"
 
 #include <algorithm>
 #include <utility>
@@ -82,6 +82,7 @@ void ControlLinks::disconnect(NodeId id, const std::string& why) {
   if (found == peers_.end() || !found->second.link) return;
   Peer& peer = found->second;
   peer.last_error = why;
+  peer.is_of_other_cluster = false;
   log_failure(id, peer, "closed the connection with", peer.link->remote_host());
   lose(id, peer);
   if (!peer.is_named()) {
@@ -188,6 +189,7 @@ void ControlLinks::dialled(NodeId id, Result<Opened> opened) {
     return;
   }
   peer.last_error = opened.error().detail;
+  peer.is_of_other_cluster = false;
   log_failure(id, peer, "cannot reach", peer.last_error);
   dial(id, peer, peer.backoff.next(environment_.random()));
 }
@@ -296,6 +298,7 @@ void ControlLinks::closed(Connection& connection, const Ending& ending) {
   if (!was_handshake && !was_linked) return;
   (was_linked ? peer.link : peer.handshake) = nullptr;
   peer.last_error = ending.text;
+  peer.is_of_other_cluster = ending.is_between_clusters();
   const std::string kind = ending.kind() + connection.remote_host();
   // Of two connections that crossed, one serves. Its handshake may not have ended here yet.
   if (!peer.link && !peer.handshake) {
@@ -441,7 +444,8 @@ std::vector<PeerLink> ControlLinks::status() const {
     const bool is_settled =
         environment_.now() - peer.linked_at > environment_.rules().handshake_timeout;
     const bool dial_fails = is_settled && peer.awaits_proof() && peer.link->failed_proofs() >= 2;
-    links.push_back({id, address_of(id), is_connected(id), peer.last_error, dial_fails});
+    links.push_back({id, address_of(id), is_connected(id), peer.last_error, dial_fails,
+                     peer.is_of_other_cluster && !is_connected(id)});
   }
   return links;
 }

@@ -11,10 +11,10 @@
 #include <vector>
 
 #include <libraft/types.hpp>
+#include "transport/links/backoff.hpp"
+#include "transport/links/connection.hpp"
+#include "transport/links/link_environment.hpp"
 #include "util/log_throttle.hpp"
-#include "wire/links/backoff.hpp"
-#include "wire/links/connection.hpp"
-#include "wire/links/link_environment.hpp"
 
 namespace raft::wire {
 
@@ -25,6 +25,7 @@ struct PeerLink {
   bool is_connected = false;
   std::string last_error;   ///< Why the last attempt or connection failed; empty: none has.
   bool dial_fails = false;  ///< The peer has dialled the link, and does not answer at its address.
+  bool is_of_other_cluster = false;  ///< `last_error` says so, and the peer is not connected.
 };
 
 /// Both nodes of a pair dial, for one of them may not be able to reach the other. If both succeed,
@@ -104,7 +105,8 @@ class ControlLinks final : public Connection::Owner {
     std::optional<Duration> redialled_at_once_at;
     Backoff backoff;
     std::string last_error;
-    bool is_trouble_told = false;  ///< A warning says that it cannot be reached.
+    bool is_of_other_cluster = false;  ///< The cause of `last_error`.
+    bool is_trouble_told = false;      ///< A warning says that it cannot be reached.
   };
 
   void hello_received(Connection& connection, const Hello& hello) override;

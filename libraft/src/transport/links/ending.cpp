@@ -1,6 +1,8 @@
-#include "wire/links/ending.hpp"
+#include "transport/links/ending.hpp"
 
 #include <utility>
+
+#include "protocol/phrases.hpp"
 
 namespace raft::wire {
 namespace {
@@ -43,6 +45,10 @@ bool Ending::is_refusal() const {
   return verdict && (verdict->cause == Closed::Cause::refused_by_peer ||
                      verdict->cause == Closed::Cause::refused_by_us ||
                      verdict->cause == Closed::Cause::untrusted);
+}
+
+bool Ending::is_between_clusters() const {
+  return verdict && verdict->refused && raft::is_between_clusters(*verdict->refused);
 }
 
 const Refused* Ending::refused_by_peer() const {

@@ -5,7 +5,7 @@
 #include <string>
 
 #include "protocol/hello.hpp"
-#include "wire/connection_machine.hpp"
+#include "transport/connection_machine.hpp"
 
 namespace raft::wire {
 
@@ -22,6 +22,8 @@ struct Ending {
 
   /// Whether one of the nodes refused the other.
   bool is_refusal() const;
+  /// Whether it did so because the two belong to different clusters.
+  bool is_between_clusters() const;
   /// The other side's refusal; null: it did not refuse.
   const Refused* refused_by_peer() const;
 };

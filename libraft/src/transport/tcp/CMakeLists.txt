@@ -6,6 +6,7 @@ raft_layer(net QUICK TOGETHER
     listener.cpp
     names.cpp
     pem.cpp
+    reach.cpp
     secrets.cpp
     settings.cpp
     socket_options.cpp

@@ -1,10 +1,10 @@
-#include "net/listener.hpp"
+#include "transport/tcp/listener.hpp"
 
 #include <boost/asio/error.hpp>
 #include <chrono>
 #include <utility>
 
-#include "net/socket_options.hpp"
+#include "transport/tcp/socket_options.hpp"
 
 namespace raft::net {
 
@@ -18,12 +18,12 @@ Listener::Listener(const boost::asio::any_io_executor& executor, Accepted accept
       log_(std::move(log)),
       throttle_(std::chrono::seconds(10)) {}
 
-Result<void> Listener::open(const std::string& address) {
+Result<void> Listener::open(const std::string& address, Reach reach) {
   const Result<Address> parsed = parse_address(address);
   if (!parsed) {
     return parsed.error();
   }
-  if (Result<void> bound = bind(*parsed); !bound) {
+  if (Result<void> bound = bind(*parsed, reach); !bound) {
     error_code ignored;
     acceptor_.close(ignored);
     return bound;
@@ -41,7 +41,8 @@ void Listener::close() {
 
 std::string Listener::address() const { return address_.host.empty() ? "" : to_string(address_); }
 
-Result<void> Listener::bind(const Address& address) {
+Result<void> Listener::bind(const Address& address, Reach reach) {
+  const std::string failure = "cannot listen on " + to_string(address);
   error_code error;
   Tcp::resolver resolver(acceptor_.get_executor());
   const auto resolved =
@@ -51,14 +52,15 @@ Result<void> Listener::bind(const Address& address) {
   for (const bool wants_v4 : {true, false}) {
     for (const auto& candidate : resolved) {
       const Tcp::endpoint endpoint = candidate.endpoint();
-      if (endpoint.address().is_v4() == wants_v4 && !bind(endpoint, error)) {
+      if (endpoint.address().is_v4() != wants_v4) continue;
+      if (auto allowed = check_reach(reach, endpoint.address(), failure); !allowed) return allowed;
+      if (!bind(endpoint, error)) {
         address_ = {address.host, acceptor_.local_endpoint(error).port()};
         return {};
       }
     }
   }
-  return Error{Errc::invalid_argument,
-               "cannot listen on " + to_string(address) + ": " + error.message()};
+  return Error{Errc::invalid_argument, failure + ": " + error.message()};
 }
 
 error_code Listener::bind(const Tcp::endpoint& endpoint, error_code& error) {

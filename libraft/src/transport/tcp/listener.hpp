@@ -10,6 +10,7 @@
 
 #include <libraft/error.hpp>
 #include <libraft/settings.hpp>
+#include "transport/tcp/reach.hpp"
 #include "util/log.hpp"
 #include "util/log_throttle.hpp"
 #include "util/unique_function.hpp"
@@ -26,14 +27,14 @@ class Listener : public std::enable_shared_from_this<Listener> {
 
   /// Listens on the address: resolves a named host (this may block, once, at the start of a node),
   /// binds and listens. Errors: invalid_argument, naming the address and the reason.
-  Result<void> open(const std::string& address);
+  Result<void> open(const std::string& address, Reach reach);
   void close();
 
   /// The host as it was given, with the real port; empty before open().
   std::string address() const;
 
  private:
-  Result<void> bind(const Address& address);
+  Result<void> bind(const Address& address, Reach reach);
   boost::system::error_code bind(const boost::asio::ip::tcp::endpoint& endpoint,
                                  boost::system::error_code& error);
   void accept_next();

@@ -1,11 +1,12 @@
-#include <libraft/detail/secrets.hpp>
+// Keeps a key or token out of a message when the user has put it in the wrong place.
+#include <libraft/settings.hpp>
 
 #include <algorithm>
 #include <filesystem>
 #include <locale>
 #include <system_error>
 
-namespace raft::detail {
+namespace raft {
 namespace {
 
 using Letters = std::ctype_base;
@@ -122,11 +123,9 @@ std::string hidden_secret(std::string_view setting) {
   return "(not shown, since it may be a secret" + advice + ")";
 }
 
-bool has_pem(std::string_view text) { return text.find(pem_begin) != text.npos; }
-
 std::string without_secrets(std::string_view text) {
   const auto shown = [](std::string_view part) { return with_parts(part, " \t\r\n", shown_word); };
-  if (!has_pem(text)) return shown(text);
+  if (text.find(pem_begin) == text.npos) return shown(text);
   // The PEM text may be cut short, and then only a message's quote shows where it ends.
   const std::size_t last = text.rfind(pem_begin);
   const bool is_whole = text.find("-----END", last) != text.npos;
@@ -135,4 +134,4 @@ std::string without_secrets(std::string_view text) {
          shown(text.substr(std::min(end, text.size())));
 }
 
-}  // namespace raft::detail
+}  // namespace raft

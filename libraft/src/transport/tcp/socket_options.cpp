@@ -1,4 +1,4 @@
-#include "net/socket_options.hpp"
+#include "transport/tcp/socket_options.hpp"
 
 #include <fcntl.h>
 #include <netinet/in.h>
@@ -55,7 +55,7 @@ void prepare_stream(boost::asio::ip::tcp::socket& socket, Duration silence_max) 
 }
 
 Result<boost::asio::ip::tcp::socket> stream_of(const boost::asio::any_io_executor& executor,
-                                               int descriptor) {
+                                               int descriptor, Reach reach) {
   using boost::asio::ip::tcp;
   const auto option = [descriptor](int name) {
     int value = 0;
@@ -69,7 +69,12 @@ Result<boost::asio::ip::tcp::socket> stream_of(const boost::asio::any_io_executo
     tcp::socket socket(executor);
     boost::system::error_code error;
     socket.assign(family == AF_INET ? tcp::v4() : tcp::v6(), descriptor, error);
-    if (!error) return socket;
+    if (!error) {
+      const auto own = socket.local_endpoint(error).address();
+      const Result<void> allowed = check_reach(reach, own, "cannot adopt a connection");
+      if (!allowed) return allowed.error();
+      return socket;
+    }
     fault = error.message();
   }
   ::close(descriptor);

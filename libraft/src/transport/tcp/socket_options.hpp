@@ -5,6 +5,7 @@
 
 #include <libraft/error.hpp>
 #include <libraft/types.hpp>
+#include "transport/tcp/reach.hpp"
 
 namespace raft::net {
 
@@ -18,6 +19,6 @@ void close_on_exec(boost::asio::ip::tcp::acceptor& acceptor);
 
 /// The socket that owns an accepted descriptor. After an error the descriptor is closed.
 Result<boost::asio::ip::tcp::socket> stream_of(const boost::asio::any_io_executor& executor,
-                                               int descriptor);
+                                               int descriptor, Reach reach);
 
 }  // namespace raft::net

@@ -1,9 +1,9 @@
-#include "net/tcp_transport.hpp"
+#include "transport/tcp/tcp_transport.hpp"
 
 #include <boost/asio/ip/tcp.hpp>
 #include <utility>
 
-#include "net/connection.hpp"
+#include "transport/tcp/connection.hpp"
 
 namespace raft::net {
 
@@ -17,7 +17,9 @@ TcpTransport::TcpTransport(boost::asio::any_io_executor strand, NodeId own,
 
 TcpTransport::~TcpTransport() { close(); }
 
-Result<void> TcpTransport::listen(const std::string& address) { return listener_->open(address); }
+Result<void> TcpTransport::listen(const std::string& address, Reach reach) {
+  return listener_->open(address, reach);
+}
 
 void TcpTransport::accepted(boost::asio::ip::tcp::socket socket) {
   arrived(Connection::opened(*this, std::move(socket), Connection::Side::listener));
@@ -34,7 +36,7 @@ TransportStatus TcpTransport::status() const {
                          traffic.bytes_received};
   for (wire::PeerLink& link : peers()) {
     status.peers.push_back({link.node, std::move(link.address), link.is_connected,
-                            std::move(link.last_error), link.dial_fails});
+                            std::move(link.last_error), link.dial_fails, link.is_of_other_cluster});
   }
   if (tls()) status.certificate = tls()->first_to_expire();
   return status;

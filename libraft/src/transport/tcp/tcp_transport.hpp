@@ -9,9 +9,9 @@
 #include <utility>
 
 #include <libraft/status.hpp>
-#include "net/environment.hpp"
-#include "net/listener.hpp"
-#include "wire/links/links.hpp"
+#include "transport/links/links.hpp"
+#include "transport/tcp/environment.hpp"
+#include "transport/tcp/listener.hpp"
 
 namespace raft::net {
 
@@ -30,7 +30,7 @@ class TcpTransport final : private Environment, public wire::Links {
 
   /// Takes connections at "host:port", once; port 0 takes a free one. A host is numeric or named;
   /// IPv6 stands in brackets. Errors: invalid_argument, naming the address and the reason.
-  Result<void> listen(const std::string& address);
+  Result<void> listen(const std::string& address, Reach reach = Reach::loopback);
   /// Takes a connection that another node has dialled. The socket's executor is the strand.
   void accepted(boost::asio::ip::tcp::socket socket);
   /// Where it listens: the host as given, with the real port. Empty before listen().

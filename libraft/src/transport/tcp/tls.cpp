@@ -1,18 +1,21 @@
-#include "net/tls.hpp"
+#include "transport/tcp/tls.hpp"
 
 #include <openssl/err.h>
 #include <openssl/pem.h>
 #include <openssl/ssl.h>
 #include <openssl/x509v3.h>
 
+#include <algorithm>
 #include <array>
 #include <ctime>
+#include <filesystem>
 #include <new>
 #include <string>
 #include <system_error>
 #include <utility>
 
-#include <libraft/detail/secrets.hpp>
+#include <libraft/settings.hpp>
+#include "transport/tcp/pem.hpp"
 #include "util/assert.hpp"
 
 namespace raft::net {
@@ -26,6 +29,7 @@ constexpr char handshake_record = 22;
 constexpr BytesView no_plain_text("\x15\x03\x03\x00\x02\x02\x46", 7);
 
 constexpr std::size_t record_overhead_max = 64;
+constexpr std::uintmax_t pem_bytes_max = std::uintmax_t{1} << 20;
 
 bool begins_tls(BytesView bytes) {
   return bytes.front() == handshake_record || bytes.front() == alert_record;
@@ -58,15 +62,103 @@ std::string describe_verdict(long verdict) {
   }
 }
 
-// The oldest error is the cause; later ones name the functions that passed it on.
-Error unusable(const char* what, const std::string& file) {
-  return {Errc::invalid_argument, std::string("cannot use the ") + what + " '" +
-                                      detail::without_secrets(file) +
-                                      "': " + describe(ERR_get_error())};
+Error unusable(std::string_view what, const std::string& file, const std::string& why) {
+  ERR_clear_error();
+  return {Errc::invalid_argument,
+          "cannot use the " + std::string(what) + " '" + without_secrets(file) + "': " + why};
 }
 
-// Without this, OpenSSL would ask for a password at the terminal.
-int no_password(char*, int, int, void*) { return -1; }
+// Lets `load` read the file, unless its name is empty.
+template <class Load>
+Result<void> load_pem(std::string_view what, const std::string& file, Load load) {
+  if (file.empty()) return {};
+  std::error_code no_size;
+  if (std::filesystem::file_size(file, no_size) > pem_bytes_max && !no_size) {
+    return unusable(what, file, "it is larger than " + format_size(pem_bytes_max));
+  }
+  ERR_clear_error();
+  if (load(file.c_str())) return {};
+  // The oldest error is the cause. One of TLS itself, such as a weak key, says more than the text.
+  const unsigned long error = ERR_get_error();
+  const bool is_parsed = ERR_GET_LIB(error) == ERR_LIB_SSL;
+  const std::string fault = is_parsed ? "" : fault_in_pem(file, /*needs_key=*/what == "key");
+  return unusable(what, file, fault.empty() ? describe(error) : fault);
+}
+
+// Without this, OpenSSL would ask for a password at the terminal. It gives the empty one.
+int no_password(char*, int, int, void*) { return 0; }
+
+using Input = std::unique_ptr<BIO, decltype(&BIO_free)>;
+
+// The context has loaded the certificate, if there is one.
+Result<void> load_key(SSL_CTX* context, const TlsFiles& files) {
+  std::shared_ptr<EVP_PKEY> key;
+  Result<void> loaded = load_pem("key", files.key, [&](const char* file) {
+    const Input input(BIO_new_file(file, "r"), &BIO_free);
+    if (!input) return false;
+    key.reset(PEM_read_bio_PrivateKey(input.get(), nullptr, no_password, nullptr), EVP_PKEY_free);
+    return key != nullptr;
+  });
+  X509* const own = SSL_CTX_get0_certificate(context);
+  if (!key || own == nullptr) return loaded;
+  if (X509_check_private_key(own, key.get()) == 1 &&
+      SSL_CTX_use_PrivateKey(context, key.get()) == 1) {
+    return {};
+  }
+  const std::string certificate = "'" + files.certificate + "'";
+  std::string why = "it does not belong to the certificate " + certificate;
+  if (EVP_PKEY_get_base_id(X509_get0_pubkey(own)) != EVP_PKEY_get_base_id(key.get())) {
+    why = "the certificate has another type of key";
+  }
+  STACK_OF(X509)* later = nullptr;
+  SSL_CTX_get0_chain_certs(context, &later);
+  for (int i = 0; i < sk_X509_num(later); ++i) {
+    if (X509_check_private_key(sk_X509_value(later, i), key.get()) != 1) continue;
+    why = "its certificate is not the first in " + certificate + "; put it before those of CAs";
+  }
+  return unusable("key", files.key, why);
+}
+
+// OpenSSL skips without an error what it does not recognise as a block.
+void warn_of_skipped(const std::string& file, std::vector<std::string>& warnings) {
+  std::size_t unread = apparent_pem_blocks(file);
+  const Input input(unread == 0 ? nullptr : BIO_new_file(file.c_str(), "r"), &BIO_free);
+  char* name = nullptr;
+  char* header = nullptr;
+  unsigned char* data = nullptr;
+  long bytes = 0;
+  for (; input && unread != 0 && PEM_read_bio(input.get(), &name, &header, &data, &bytes) == 1;
+       --unread) {
+    OPENSSL_free(name);
+    OPENSSL_free(header);
+    OPENSSL_clear_free(data, static_cast<std::size_t>(bytes));
+  }
+  ERR_clear_error();
+  if (unread == 0) return;
+  warnings.push_back(
+      "a certificate in " + file +
+      " is ignored; each must be PEM in UTF-8, not DER or UTF-16, with no byte order mark, "
+      "blanks or other text before -----BEGIN, and with no line that ends in CR alone");
+}
+
+// A skipped certificate may be the cause of an error.
+Error with_warnings(Error error, const std::vector<std::string>& warnings) {
+  for (const std::string& warning : warnings) error.detail.append("; ").append(warning);
+  return error;
+}
+
+// Runs a handshake in memory, with the context on both sides.
+Result<void> shake_hands(SSL_CTX& context) {
+  TlsSession dialler(context, TlsSession::Side::dialler);
+  TlsSession listener(context, TlsSession::Side::listener);
+  Result<void> shaken;
+  for (Bytes plain; shaken && dialler.has_output();) {
+    shaken = listener.decrypt(dialler.encrypt({}), plain);
+    if (shaken && listener.has_output()) shaken = dialler.decrypt(listener.encrypt({}), plain);
+  }
+  ERR_clear_error();
+  return shaken;
+}
 
 // A resumed session would not check certificates that have been replaced or have expired since.
 void forbid_resumption(SSL_CTX* context) {
@@ -86,25 +178,26 @@ Verification verification_of_own(SSL_CTX* context) {
   return verification;
 }
 
-std::int64_t expiry_of(const X509* certificate) {
-  std::tm time{};
-  return ASN1_TIME_to_tm(X509_get0_notAfter(certificate), &time) == 1 ? ::timegm(&time) : 0;
+std::int64_t unix_time_of(const ASN1_TIME* time) {
+  std::tm parts{};
+  return ASN1_TIME_to_tm(time, &parts) == 1 ? ::timegm(&parts) : 0;
 }
 
 // Only the chain counts, because the authority's file may also hold a CA that has been replaced.
-TransportStatus::Certificate find_first_to_expire(SSL_CTX* context) {
-  const Verification verification = verification_of_own(context);
+void find_validity(TlsContext& tls) {
+  const Verification verification = verification_of_own(tls.native.get());
   X509_verify_cert(verification.get());  // It builds the chain even if it fails.
   ERR_clear_error();
-  TransportStatus::Certificate first{expiry_of(SSL_CTX_get0_certificate(context))};
   const STACK_OF(X509)* const chain = X509_STORE_CTX_get0_chain(verification.get());
-  for (int i = 1; i < sk_X509_num(chain); ++i) {
-    const X509* const issuer = sk_X509_value(chain, i);
+  for (int i = 0; i < sk_X509_num(chain); ++i) {
+    const X509* const link = sk_X509_value(chain, i);
+    tls.valid_from = std::max(tls.valid_from, unix_time_of(X509_get0_notBefore(link)));
+    const std::int64_t expiry = unix_time_of(X509_get0_notAfter(link));
+    if (i != 0 && expiry >= tls.first_to_expire.expires_at) continue;
     std::array<char, 256> subject{};
-    X509_NAME_oneline(X509_get_subject_name(issuer), subject.data(), int{subject.size()});
-    if (expiry_of(issuer) < first.expires_at) first = {expiry_of(issuer), subject.data()};
+    if (i != 0) X509_NAME_oneline(X509_get_subject_name(link), subject.data(), int{subject.size()});
+    tls.first_to_expire = {expiry, subject.data()};
   }
-  return first;
 }
 
 }  // namespace
@@ -113,64 +206,48 @@ void TlsDeleter::operator()(ssl_st* session) const { SSL_free(session); }
 void TlsDeleter::operator()(ssl_ctx_st* context) const { SSL_CTX_free(context); }
 
 Result<TlsCredentials> TlsCredentials::read(const TlsFiles& files) {
-  const std::shared_ptr<SSL_CTX> shared(allocated(SSL_CTX_new(TLS_method())), TlsDeleter{});
-  SSL_CTX* const context = shared.get();
-  SSL_CTX_set_min_proto_version(context, TLS1_2_VERSION);
+  if (files.certificate.empty() || files.key.empty() || files.authority.empty()) {
+    return Error{Errc::invalid_argument, "TLS between nodes needs a certificate, a key and a CA"};
+  }
+  Result<TlsContext> tls = read_tls(files);
+  if (!tls) return tls.error();
+  SSL_CTX* const context = tls->native.get();
   SSL_CTX_set_mode(context, SSL_MODE_RELEASE_BUFFERS);
   SSL_CTX_set_verify(context, SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT, nullptr);
-  SSL_CTX_set_default_passwd_cb(context, no_password);
   forbid_resumption(context);
   // The cluster's authority may be an intermediate one, whose issuer is not trusted.
   X509_STORE_set_flags(SSL_CTX_get_cert_store(context), X509_V_FLAG_PARTIAL_CHAIN);
-
-  ERR_clear_error();
-  if (SSL_CTX_load_verify_locations(context, files.authority.c_str(), nullptr) != 1) {
-    return unusable("CA", files.authority);
-  }
-  if (SSL_CTX_use_certificate_chain_file(context, files.certificate.c_str()) != 1) {
-    return unusable("certificate", files.certificate);
-  }
-  if (SSL_CTX_use_PrivateKey_file(context, files.key.c_str(), SSL_FILETYPE_PEM) != 1) {
-    return unusable("key", files.key);
-  }
-  // Loading compares a key only with a certificate of the same type.
-  if (SSL_CTX_check_private_key(context) != 1) {
-    ERR_clear_error();
-    return Error{Errc::invalid_argument,
-                 "cannot use the key '" + files.key + "': the certificate has another type of key"};
-  }
-  return TlsCredentials(shared);
+  return TlsCredentials(*std::move(tls));
 }
 
-TlsCredentials::TlsCredentials(std::shared_ptr<ssl_ctx_st> context)
-    : context_(std::move(context)), first_to_expire_(find_first_to_expire(context_.get())) {}
+Result<TlsCredentials> TlsCredentials::read_checked(const TlsFiles& files, const util::Log& log) {
+  Result<TlsCredentials> credentials = read(files);
+  if (!credentials) return credentials;
+  const std::vector<std::string>& warnings = credentials->tls_.warnings;
+  if (const Result<void> checked = credentials->check(); !checked) {
+    return with_warnings({checked.code(), files.certificate + ": " + checked.error().detail},
+                         warnings);
+  }
+  for (const std::string& line : warnings) RAFT_LOG(log, warning, line);
+  return credentials;
+}
 
 // Every node dials and is dialled.
-detail::TlsVerdict TlsCredentials::check() const {
-  SSL_CTX* const context = context_.get();
+Result<void> TlsCredentials::check() const {
   for (const int purpose : {X509_PURPOSE_SSL_CLIENT, X509_PURPOSE_SSL_SERVER}) {
-    const Verification verification = verification_of_own(context);
+    const Verification verification = verification_of_own(tls_.native.get());
     X509_STORE_CTX_set_purpose(verification.get(), purpose);
     if (X509_verify_cert(verification.get()) != 1) {
-      const int verdict = X509_STORE_CTX_get_error(verification.get());
-      return {
-          Error{Errc::invalid_argument, "other nodes would not accept this node's certificate: " +
-                                            describe_verdict(verdict)},
-          verdict == X509_V_ERR_CERT_NOT_YET_VALID};
+      return Error{Errc::invalid_argument,
+                   "other nodes would not accept this node's certificate: " +
+                       describe_verdict(X509_STORE_CTX_get_error(verification.get()))};
     }
   }
-  // A handshake also needs a signature scheme for the key, and a chain of the security level.
-  TlsSession dialler(*context, TlsSession::Side::dialler);
-  TlsSession listener(*context, TlsSession::Side::listener);
-  for (Bytes plain; dialler.has_output();) {
-    Result<void> shaken = listener.decrypt(dialler.encrypt({}), plain);
-    if (shaken && listener.has_output()) shaken = dialler.decrypt(listener.encrypt({}), plain);
-    if (!shaken) {
-      return {Error{Errc::invalid_argument,
-                    "no handshake works with this node's certificate: " + shaken.error().detail}};
-    }
-  }
-  return {};
+  // A handshake in which both sides verify also needs a chain of the security level.
+  const Result<void> shaken = shake_hands(*tls_.native);
+  if (shaken) return {};
+  return Error{Errc::invalid_argument,
+               "no handshake works with this node's certificate: " + shaken.error().detail};
 }
 
 TlsSession::TlsSession(ssl_ctx_st& context, Side side) : session_(allocated(SSL_new(&context))) {
@@ -242,20 +319,31 @@ bool TlsSession::has_output() const { return BIO_ctrl_pending(SSL_get_wbio(sessi
 
 bool TlsSession::is_ready() const { return SSL_is_init_finished(session_.get()) == 1; }
 
-std::size_t pem_blocks_that_load(const std::string& file) {
-  const std::unique_ptr<BIO, decltype(&BIO_free)> input(BIO_new_file(file.c_str(), "r"), &BIO_free);
-  std::size_t count = 0;
-  char* name = nullptr;
-  char* header = nullptr;
-  unsigned char* data = nullptr;
-  for (long bytes = 0; input && PEM_read_bio(input.get(), &name, &header, &data, &bytes) == 1;) {
-    OPENSSL_free(name);
-    OPENSSL_free(header);
-    OPENSSL_clear_free(data, static_cast<std::size_t>(bytes));
-    ++count;
-  }
-  ERR_clear_error();
-  return count;
-}
-
 }  // namespace raft::net
+
+raft::Result<raft::TlsContext> raft::read_tls(const TlsFiles& files) {
+  TlsContext tls{{net::allocated(SSL_CTX_new(TLS_method())), net::TlsDeleter{}}};
+  SSL_CTX* const context = tls.native.get();
+  SSL_CTX_set_min_proto_version(context, TLS1_2_VERSION);
+  SSL_CTX_set_default_passwd_cb(context, net::no_password);
+  Result<void> loaded = net::load_pem("certificate", files.certificate, [&](const char* file) {
+    return SSL_CTX_use_certificate_chain_file(context, file) == 1;
+  });
+  if (!loaded) return loaded.error();
+  net::warn_of_skipped(files.certificate, tls.warnings);
+  loaded = net::load_key(context, files);
+  if (!loaded) return net::with_warnings(loaded.error(), tls.warnings);
+  // A key may load, and yet have no signature scheme.
+  if (SSL_CTX_get0_privatekey(context) != nullptr && !net::shake_hands(*context)) {
+    return net::unusable("certificate", files.certificate,
+                         "no handshake works with it; use a key of a common type, such as P-256 "
+                         "or RSA 2048");
+  }
+  loaded = net::load_pem("CA", files.authority, [&](const char* file) {
+    return SSL_CTX_load_verify_file(context, file) == 1;
+  });
+  if (!loaded) return loaded.error();
+  net::warn_of_skipped(files.authority, tls.warnings);
+  if (!files.certificate.empty()) net::find_validity(tls);
+  return tls;
+}

@@ -4,15 +4,15 @@
 #include <memory>
 #include <utility>
 
-#include <libraft/detail/tls_verdict.hpp>
 #include <libraft/error.hpp>
 #include <libraft/options.hpp>
 #include <libraft/status.hpp>
+#include <libraft/tls.hpp>
 #include <libraft/types.hpp>
-#include "wire/connection_machine.hpp"
+#include "transport/connection_machine.hpp"
+#include "util/log.hpp"
 
-struct ssl_st;      // OpenSSL's SSL.
-struct ssl_ctx_st;  // Its SSL_CTX.
+struct ssl_st;  // OpenSSL's SSL.
 
 namespace raft::net {
 
@@ -56,26 +56,24 @@ class TlsCredentials {
  public:
   /// Errors: invalid_argument, naming the file and what is wrong with it.
   static Result<TlsCredentials> read(const TlsFiles& files);
+  /// Also runs check(), and logs the warnings about the files.
+  static Result<TlsCredentials> read_checked(const TlsFiles& files, const util::Log& log);
 
   /// Whether a node with the same authority would accept this node's certificate today. Errors:
   /// invalid_argument, saying why not.
-  detail::TlsVerdict check() const;
+  Result<void> check() const;
 
   /// The certificate that expires first in the chain from this node's own to the authority.
-  const TransportStatus::Certificate& first_to_expire() const { return first_to_expire_; }
+  const TransportStatus::Certificate& first_to_expire() const { return tls_.first_to_expire; }
 
   std::unique_ptr<TlsSession> begin(TlsSession::Side side) const {
-    return std::make_unique<TlsSession>(*context_, side);
+    return std::make_unique<TlsSession>(*tls_.native, side);
   }
 
  private:
-  explicit TlsCredentials(std::shared_ptr<ssl_ctx_st> context);
+  explicit TlsCredentials(TlsContext tls) : tls_(std::move(tls)) {}
 
-  std::shared_ptr<ssl_ctx_st> context_;
-  TransportStatus::Certificate first_to_expire_;
+  TlsContext tls_;
 };
-
-/// Returns how many blocks OpenSSL reads from a PEM file.
-std::size_t pem_blocks_that_load(const std::string& file);
 
 }  // namespace raft::net
