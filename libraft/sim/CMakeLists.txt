@@ -34,6 +34,7 @@ raft_layer(sim TOGETHER SOURCES
   USES raft_checkers raft_sandbox raft_server raft_replica raft_wire raft_storage raft_core
        raft_protocol raft_util)
 foreach(layer raft_checkers raft_sim)
+  target_include_directories(${layer} BEFORE PUBLIC ${PROJECT_SOURCE_DIR}/libraft)
   libraft_precompile(${layer} ${libraft_first_less_optimised})
   target_compile_options(${layer} PRIVATE ${LIBRAFT_LESS_OPTIMISED})
 endforeach()

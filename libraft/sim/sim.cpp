@@ -2,7 +2,6 @@
 
 #include <algorithm>
 
-#include "sandbox/wait.hpp"
 #include "sim/explain/explanation.hpp"
 #include "sim/explain/trial.hpp"
 #include "sim/faults/schedule.hpp"
@@ -13,6 +12,7 @@
 #include "sim/run/settings.hpp"
 #include "sim/run/shrink.hpp"
 #include "sim/run/simulation.hpp"
+#include "sim/sandbox/wait.hpp"
 
 namespace raft::sim {
 namespace {
@@ -37,9 +37,9 @@ void fit_to_real_store(Profile& profile) {
     profile.faults.erase(fault);
     profile.allowed.erase(fault);
   }
-  Limits& limits = profile.group.limits;
-  limits.snapshot_chunk_bytes = std::max<std::size_t>(limits.snapshot_chunk_bytes, 8 << 10);
-  if (auto& window = limits.snapshot_window_bytes)
+  core::Tuning& tuning = profile.group.tuning;
+  tuning.snapshot_chunk_bytes = std::max<std::size_t>(tuning.snapshot_chunk_bytes, 8 << 10);
+  if (auto& window = tuning.snapshot_window_bytes)
     window = std::max<std::size_t>(*window, 16 << 10);
 }
 

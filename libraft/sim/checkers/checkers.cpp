@@ -3,10 +3,10 @@
 #include <algorithm>
 #include <utility>
 
-#include <libraft/detail/phrases.hpp>
 #include "sim/checkers/checks.hpp"
 #include "sim/world/digest.hpp"
 #include "util/assert.hpp"
+#include "util/phrases.hpp"
 
 namespace raft::sim {
 
@@ -146,8 +146,9 @@ void Checkers::observe_disk(WatchedNode& node) {
 }
 
 void Checkers::waiting(const View& view, std::size_t proposals, std::size_t reads) {
-  const Limits& limits = view.core.options().limits;
-  if (proposals > limits.pending_proposals_max || reads > limits.pending_reads_max) {
+  const core::Options& options = view.core.options();
+  if (proposals > options.limits.pending_proposals_max ||
+      reads > options.tuning.pending_reads_max) {
     violated("D10", node_name(view.node) + " lets " + std::to_string(proposals) +
                         " proposals and " + std::to_string(reads) + " reads wait");
   }
@@ -200,8 +201,8 @@ void Checkers::snapshot_file(NodeId node, const std::optional<SnapshotInfo>& fou
 void Checkers::received(NodeId node, const SnapshotInfo& announced, std::uint64_t bytes,
                         std::uint32_t crc) {
   if (bytes != announced.bytes || crc != announced.crc) {
-    violated("P6", node_name(node) + detail::phrase::has_another_snapshot +
-                       " than was offered up to " + to_string(announced.meta.last));
+    violated("P6", node_name(node) + phrase::has_another_snapshot + " than was offered up to " +
+                       to_string(announced.meta.last));
   }
 }
 

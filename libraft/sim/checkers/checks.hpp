@@ -65,8 +65,8 @@ void check_snapshot_meta(Ghost& ghost, NodeId node, const SnapshotMeta& meta);
 // T3, T4, D10).
 
 /// One peer as a leader sees it whose log ends at `last` and is committed up to `commit`.
-void check_peer(Report& report, const core::Progress& peer, const Limits& limits, Index last,
-                Index commit);
+void check_peer(Report& report, const core::Progress& peer, const core::Options& options,
+                Index last, Index commit);
 /// Behind a turn no more of the log is in memory than allowed, but for what no disk has yet.
 void check_cache(Ghost& ghost, const WatchedNode& node);
 void check_peers(Ghost& ghost, const WatchedNode& node);

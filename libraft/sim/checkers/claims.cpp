@@ -85,7 +85,7 @@ class Claims {
     Index at = request.prev.index;
     std::size_t bytes = 0;
     for (const EntryPtr& entry : request.entries) {
-      if (bytes > core_.options().limits.append_bytes_max)
+      if (bytes > core_.options().tuning.append_bytes_max)
         violated("T3", "sends too much at once: ");
       bytes += size_of(*entry);
       at = at.next();
@@ -157,7 +157,7 @@ class Claims {
     node_.has_traffic = true;
     if (!is_request(message_.body)) ++traffic.answered;
     const std::uint64_t most =
-        few + core_.options().limits.inflight_appends_max + 2 * traffic.owed + 2 * traffic.received;
+        few + core_.options().tuning.inflight_appends_max + 2 * traffic.owed + 2 * traffic.received;
     if (traffic.sent > most) violated("T8", "sends without end: ");
   }
 

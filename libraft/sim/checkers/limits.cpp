@@ -18,14 +18,15 @@ std::size_t entry_bytes_max(const Limits& limits) {
 
 }  // namespace
 
-void check_peer(Report& report, const core::Progress& peer, const Limits& limits, Index last,
-                Index commit) {
+void check_peer(Report& report, const core::Progress& peer, const core::Options& options,
+                Index last, Index commit) {
   if (peer.match > last) report.violated("T1", "a peer's match is above the leader's log");
   if (peer.match >= peer.next) report.violated("T1", "a peer's match is not below next");
+  const core::Tuning& tuning = options.tuning;
   // One append may go past the window of bytes.
-  const std::size_t bytes_max =
-      limits.inflight_bytes_max + std::max(limits.append_bytes_max, entry_bytes_max(limits));
-  if (peer.inflight.appends() > limits.inflight_appends_max || peer.inflight.bytes() > bytes_max) {
+  const std::size_t bytes_max = tuning.inflight_bytes_max +
+                                std::max(tuning.append_bytes_max, entry_bytes_max(options.limits));
+  if (peer.inflight.appends() > tuning.inflight_appends_max || peer.inflight.bytes() > bytes_max) {
     report.violated("T3", "too much is in flight to a peer");
   }
   if (peer.state == State::probe && peer.inflight.appends() > 1) {
@@ -55,7 +56,7 @@ void check_peers(Ghost& ghost, const WatchedNode& node) {
   if (leader == nullptr) return;
   const core::Core& core = *node.core;
   for (const auto& [id, peer] : leader->peers) {
-    check_peer(ghost.report, peer, core.options().limits, node.log.last_index(), core.commit());
+    check_peer(ghost.report, peer, core.options(), node.log.last_index(), core.commit());
     // What a peer has not answered it may have to keep while its disk stands still.
     if (peer.state == State::replicate &&
         node.log.bytes_between(peer.match, peer.next.prev()) > peer.inflight.bytes()) {
@@ -72,7 +73,7 @@ void check_limits(Ghost& ghost, const WatchedNode& node, const Sight& now) {
   };
   if (now.handed_out > now.applied && !node.core->is_restoring()) {
     const std::uint64_t unapplied = node.log.bytes_between(now.applied, now.handed_out);
-    if (unapplied > limits.apply_bytes_max + entry_bytes_max(limits)) {
+    if (unapplied > node.core->options().tuning.apply_bytes_max + entry_bytes_max(limits)) {
       violated(" hands more out than its machine takes: ");
     }
   }

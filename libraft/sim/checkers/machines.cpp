@@ -1,9 +1,9 @@
 #include <algorithm>
 
-#include <libraft/detail/phrases.hpp>
 #include "sim/checkers/checkers.hpp"
 #include "sim/checkers/checks.hpp"
 #include "sim/checkers/deadline.hpp"
+#include "util/phrases.hpp"
 
 namespace raft::sim {
 namespace {
@@ -123,7 +123,7 @@ void check_snapshot(Ghost& ghost, NodeId node, const SnapshotInfo& snapshot,
       digest &&
       ghost.snapshot_digests.emplace(snapshot.meta.last, *digest).first->second != *digest;
   if (known->second != contents || has_other_bytes) {
-    ghost.report.violated("D8", node_name(node) + detail::phrase::has_another_snapshot + " up to " +
+    ghost.report.violated("D8", node_name(node) + phrase::has_another_snapshot + " up to " +
                                     to_string(snapshot.meta.last) + " than some other node");
   }
 }

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "replica/machine/guarded.hpp"
+#include "sim/faults/releases.hpp"
 #include "sim/world/digest.hpp"
 
 namespace raft::sim {
@@ -122,15 +123,20 @@ Command Clients::fresh_command() {
   return {{}, 0, std::move(bytes)};
 }
 
-std::uint32_t Clients::version_of(const Command& command) const {
+/// Returns the ProposeOptions::machine_version. The replica itself asks the machine.
+std::uint32_t Clients::version_of(const Command& command, NodeId node) const {
   const Subject& subject = world_.subject();
-  const std::uint32_t needed = subject.version_of ? subject.version_of(command.bytes) : 1;
+  const std::uint32_t declared = subject.version_of ? subject.version_of(command.bytes) : 1;
+  const StateMachine& machine = world_.node(node).process->group(group_)->observed().inner();
+  const std::uint32_t needed = version_needed_by(command.bytes, subject, machine);
   if (needed > subject.machine_version) {
-    checkers_.violated("settings",
-                       "Subject::version_of returns " + std::to_string(needed) +
-                           ", so the command would never run: raise Subject::machine_version");
+    checkers_.violated("settings", (needed == declared ? "Subject::version_of returns "
+                                                       : "known_commands() names version ") +
+                                       std::to_string(needed) +
+                                       ", so the command would never run: raise "
+                                       "Subject::machine_version");
   }
-  return needed;
+  return declared;
 }
 
 // --- writes ---
@@ -181,7 +187,7 @@ void Clients::attempt(const Write& write) {
       written(next, result);
     };
     if (replica == nullptr) return done(Errc::no_leader);
-    may_cancel(node, replica->propose(next.command, until, done, version_of(next.command)));
+    may_cancel(node, replica->propose(next.command, until, done, version_of(next.command, node)));
   });
 }
 
@@ -379,7 +385,7 @@ void Clients::write_on(NodeId id, const std::shared_ptr<bool>& done) {
           checkers_.refused_for_good(request);
           if (number) history_.failed(*number);
         },
-        version_of(command));
+        version_of(command, id));
   });
 }
 

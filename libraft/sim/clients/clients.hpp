@@ -78,7 +78,7 @@ class Clients {
   void end_session(Client& client);
   Draw draw();
   Command fresh_command();
-  std::uint32_t version_of(const Command& command) const;
+  std::uint32_t version_of(const Command& command, NodeId node) const;
   NodeId anyone();
   Instant deadline(NodeId node);
   bool chance(std::uint64_t percent) { return random_.between(0, 100) < percent; }

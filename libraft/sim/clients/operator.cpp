@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <utility>
 
-#include <libraft/detail/phrases.hpp>
 #include "core/quorum.hpp"
 #include "sim/faults/damage.hpp"
 
@@ -39,8 +38,7 @@ bool fits_ruling(const Result<void>& answer, const StateComparison& last, NodeId
   if (answer) return is_settled && has_digest && std::ranges::count(last.differing, trusted) == 0;
   if (answer.code() == Errc::unknown_outcome)
     return last.verdict != StateComparison::Verdict::outvoted;
-  return answer.error().detail.find(detail::phrase::gave_no_digest) == std::string::npos ||
-         !has_digest;
+  return answer.error().cause != raft::Cause::no_digest || !has_digest;
 }
 
 }  // namespace

@@ -4,13 +4,14 @@
 #include <utility>
 #include <vector>
 
+#include "sim/machine/comparison.hpp"
+
 namespace raft::sim {
 namespace {
 
 /// When two texts differ, they are printed in full up to this size. Longer ones are printed from
 /// shortly before the first difference.
 constexpr std::size_t whole_bytes_max = 120;
-constexpr std::size_t context_bytes = 40;
 
 std::string right_aligned(const std::string& text, std::size_t width) {
   return std::string(width - std::min(width, text.size()), ' ') + text;
@@ -149,14 +150,11 @@ class ExampleText {
   std::string both(const std::string& one, const std::string& other) const {
     const Bytes& first = result_.first;
     const Bytes& second = result_.second;
-    const auto equal_bytes =
-        static_cast<std::size_t>(std::ranges::mismatch(first, second).in1 - first.begin());
-    const bool is_long =
-        std::max({first.size(), second.size(), escaped_size(first)}) > whole_bytes_max;
-    const std::size_t from = is_long ? equal_bytes - std::min(equal_bytes, context_bytes) : 0;
-    const std::string dots = from > 0 ? ": ..." : ": ";
-    return "    " + one + dots + one_line(first.substr(from)) + "\n    " + other + dots +
-           one_line(second.substr(from)) + '\n';
+    if (std::max(escaped_size(first), escaped_size(second)) > whole_bytes_max) {
+      return difference_of(one, first, other, second);
+    }
+    return "    " + one + ": " + one_line(first) + "\n    " + other + ": " + one_line(second) +
+           '\n';
   }
 
   static std::size_t escaped_size(const Bytes& bytes) { return one_line(bytes).size(); }
@@ -266,7 +264,8 @@ class ExampleText {
       return result_.call + " cannot handle the state that the last command leaves.";
     }
     if (result_.is_newer_format) {
-      return "apply() does not know the last command, although this is the newest release.";
+      return "apply() does not know the last command, although this is the newest release.\n"
+             "  known_commands() lets it into the log, where it would stop every replica.";
     }
     return "apply() throws for the last command, which would stop every replica.\n"
            "  Refuse a command with a reply instead.";

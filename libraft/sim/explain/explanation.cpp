@@ -9,9 +9,10 @@
 #include <string_view>
 #include <vector>
 
-#include <libraft/detail/phrases.hpp>
 #include "sim/explain/example_text.hpp"
 #include "sim/explain/reducer.hpp"
+#include "sim/machine/comparison.hpp"
+#include "util/phrases.hpp"
 #include "util/printable.hpp"
 
 namespace raft::sim {
@@ -53,7 +54,7 @@ constexpr std::array<Rule, 13> rules = {{
 Rule rule_of(const Summary::Violation& violation) {
   const auto* const found = std::ranges::find(rules, violation.invariant, &Rule::invariant);
   if (found != rules.end()) return *found;
-  if (violation.what.find(std::string(detail::phrase::state_machine) + detail::phrase::threw) !=
+  if (violation.what.find(std::string(phrase::state_machine) + phrase::threw) !=
       std::string::npos) {
     return {{}, "your machine must not throw", Symptom::exception};
   }
@@ -66,9 +67,8 @@ std::string joined(const std::vector<std::string>& words) {
   return text;
 }
 
-std::string line_at(const Transcript::Place& place, const std::string& text) {
-  const std::string who = place.node ? "node " + to_string(place.node) : "a fresh machine";
-  return "  " + who + ", index " + to_string(place.index) + ": " + text + '\n';
+std::string line_at(const std::string& who, Index index, const std::string& text) {
+  return "  " + who + ", index " + to_string(index) + ": " + text + '\n';
 }
 
 /// Describes the command at which Subject::check failed or the replicas' replies differed, for each
@@ -76,13 +76,20 @@ std::string line_at(const Transcript::Place& place, const std::string& text) {
 std::string place_in_cluster(const Transcript& transcript, const Subject& subject) {
   if (const auto& other = transcript.other_replier) {
     const RecordedCommand& command = transcript.commands.at(other->index);
-    return line_at({command.replier, command.index},
-                   exchange_text(subject, command.bytes, command.reply)) +
-           line_at(*other, exchange_text(subject, command.bytes, transcript.other_reply));
+    const std::string first = exchange_text(subject, command.bytes, command.reply);
+    const std::string second = exchange_text(subject, command.bytes, transcript.other_reply);
+    const std::string first_node = "node " + to_string(command.replier);
+    const std::string second_node = second_node_name(command.replier, other->node);
+    const std::string lines = line_at(first_node, command.index, first);
+    // The texts are equal if they are shortened, or if Subject::describe omits what differs.
+    return lines + (first == second ? difference_of(first_node, command.reply, second_node,
+                                                    transcript.other_reply)
+                                    : line_at(second_node, command.index, second));
   }
   if (!transcript.failed_check) return {};
-  const auto found = transcript.commands.find(transcript.failed_check->index);
-  return line_at(*transcript.failed_check,
+  const auto [node, index] = *transcript.failed_check;
+  const auto found = transcript.commands.find(index);
+  return line_at(node ? "node " + to_string(node) : "a fresh machine", index,
                  found == transcript.commands.end()
                      ? "the check fails"
                      : exchange_text(subject, found->second.bytes, found->second.reply));
@@ -115,8 +122,8 @@ std::string upgrade_advice(Handed too_new, const Subject& subject) {
   }
   if (too_new == Handed::command) {
     return step("3") +
-           "  Propose a new command with execute_at_version(), and return its version from\n"
-           "  Subject::version_of.\n";
+           "  Return a new command's version from known_commands(). Or propose the command with\n"
+           "  execute_at_version(), and return its version from Subject::version_of.\n";
   }
   if (too_new == Handed::snapshot) {
     return step("4") +
@@ -130,13 +137,13 @@ std::string upgrade_advice(Handed too_new, const Subject& subject) {
 /// Returns hints at a violation's cause, taken from the full cluster run. Used when no minimal
 /// example reproduces the violation.
 std::string clues_in_cluster(const Summary::Violation& violation, const Transcript& transcript) {
-  if (violation.what.find(detail::phrase::has_another_snapshot) != std::string::npos) {
+  if (violation.what.find(phrase::has_another_snapshot) != std::string::npos) {
     return "  so capture() is not a frozen view of the state, or gives other bytes for equal "
            "states,\n"
            "  or the states differ\n";
   }
   for (const auto& [text, call] : transcript.throwing_calls) {
-    if (violation.what.ends_with(detail::phrase::threw + (": " + text))) {
+    if (violation.what.ends_with(phrase::threw + (": " + text))) {
       return "  the exception was thrown while libraft called " + call + '\n';
     }
   }

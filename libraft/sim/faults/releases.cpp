@@ -23,6 +23,16 @@ ClusterVersion earlier_release(const Subject& subject, const Profile& profile) {
   return {std::max(profile.earlier_library, machine == 1 ? 1U : 2U), machine};
 }
 
+std::uint32_t version_needed_by(BytesView command, const Subject& subject,
+                                const StateMachine& machine) {
+  const std::uint32_t declared = subject.version_of ? subject.version_of(command) : 1;
+  try {
+    return std::max(declared, machine.known_commands().version_of(command).value_or(1));
+  } catch (...) {
+    return declared;  // libraft refuses such a command as unknown.
+  }
+}
+
 Schedule draw_upgrades(const Profile& profile, Duration end) {
   core::Random random(profile.seed * 16 + 13);
   const auto within = [&](Duration longest) {

@@ -15,6 +15,10 @@ ClusterVersion newer_release(const Subject& subject);
 /// Returns the highest cluster version supported by the older release in a simulated upgrade.
 ClusterVersion earlier_release(const Subject& subject, const Profile& profile);
 
+/// The version of the state machine that a command needs, by the subject and by the machine itself.
+std::uint32_t version_needed_by(BytesView command, const Subject& subject,
+                                const StateMachine& machine);
+
 /// Schedules an upgrade of each initial node before `end`. Some nodes are downgraded and upgraded
 /// again, and one further downgrade is attempted at a random time.
 Schedule draw_upgrades(const Profile& profile, Duration end);

@@ -10,7 +10,8 @@ namespace raft::sim {
 namespace {
 
 constexpr std::size_t shown_bytes_max = 200;
-constexpr std::size_t bytes_before_difference = 20;
+constexpr std::size_t bytes_before_difference = 40;
+static_assert(4 * bytes_before_difference < shown_bytes_max, "an escaped byte takes four");
 
 std::string in_quotes(BytesView bytes) {
   return '"' + util::printable(bytes, shown_bytes_max) + '"';
@@ -22,16 +23,20 @@ std::string the_node(NodeId node) { return "node " + to_string(node); }
 
 }  // namespace
 
-std::string difference_of(const std::string& one, const Bytes& state_of_one,
-                          const std::string& other, const Bytes& state_of_other) {
-  const auto differing = std::mismatch(state_of_one.begin(), state_of_one.end(),
-                                       state_of_other.begin(), state_of_other.end());
-  const auto at = static_cast<std::size_t>(differing.first - state_of_one.begin());
+std::string difference_of(const std::string& one, const Bytes& bytes_of_one,
+                          const std::string& other, const Bytes& bytes_of_other) {
+  const auto differing = std::mismatch(bytes_of_one.begin(), bytes_of_one.end(),
+                                       bytes_of_other.begin(), bytes_of_other.end());
+  const auto at = static_cast<std::size_t>(differing.first - bytes_of_one.begin());
   const std::size_t from = at - std::min(at, bytes_before_difference);
   const std::string dots = from > 0 ? ": ... " : ": ";
-  return indented("what is saved differs from byte " + std::to_string(at) + " on") +
-         indented(one + dots + in_quotes(state_of_one.substr(from))) +
-         indented(other + dots + in_quotes(state_of_other.substr(from)));
+  return indented("the first difference is at byte " + std::to_string(at)) +
+         indented(one + dots + in_quotes(bytes_of_one.substr(from))) +
+         indented(other + dots + in_quotes(bytes_of_other.substr(from)));
+}
+
+std::string second_node_name(NodeId first, NodeId second) {
+  return the_node(second) + (first == second ? " after a restart" : "");
 }
 
 void Comparison::started(NodeId node) {
@@ -56,11 +61,7 @@ void Comparison::executed(NodeId node, const AppliedEntry& entry, const Bytes& r
   }
   if (!state) staged_[node] += indented(command);
   const Seen& first = replies_.emplace(entry.index, Seen{node, reply}).first->second;
-  std::string lines;
-  if (first.bytes != reply) {
-    lines = indented(the_node(first.node) + " replies " + in_quotes(first.bytes)) +
-            indented(the_node(node) + " replies " + in_quotes(reply));
-  }
+  std::string lines = reply_difference(" replies", first, {node, reply});
   if (state) lines += state_difference(node, entry.index, *state);
   if (lines.empty()) return;
   // An earlier difference between captured states would have been reported instead.
@@ -77,11 +78,19 @@ void Comparison::committed(NodeId node, Index index, const Bytes& state) {
         (has_digest_ ? "" : digest_advice));
 }
 
+/// Empty if the replies are equal.
+std::string Comparison::reply_difference(const char* verb, const Seen& first, const Seen& second) {
+  if (first.bytes == second.bytes) return {};
+  return difference_of(the_node(first.node) + verb, first.bytes,
+                       second_node_name(first.node, second.node) + verb, second.bytes);
+}
+
 /// Empty if the node is the first at this index, or has the state of the first.
 std::string Comparison::state_difference(NodeId node, Index index, const Bytes& state) {
   const Seen& first = states_.emplace(index, Seen{node, state}).first->second;
   if (first.bytes == state) return {};
-  return difference_of(the_node(first.node), first.bytes, the_node(node), state);
+  return difference_of(the_node(first.node) + " saves", first.bytes,
+                       second_node_name(first.node, node) + " saves", state);
 }
 
 std::string Comparison::cause() const {
@@ -120,8 +129,7 @@ void Comparison::read(NodeId node, Index index, const Bytes& reply) {
   const Seen& first = known->second;
   if (is_new || !difference_.empty() || first.bytes == reply) return;
   difference_ = indented("the same read behind " + to_string(index)) +
-                indented(the_node(first.node) + " answers " + in_quotes(first.bytes)) +
-                indented(the_node(node) + " answers " + in_quotes(reply));
+                reply_difference(" answers", first, {node, reply});
 }
 
 void Comparison::changed_by_read(NodeId node, Index index, const Bytes& before,

@@ -15,9 +15,11 @@ inline constexpr const char* digest_advice =
     "  (if only the bytes of the snapshots differ and the states do not,\n"
     "  override capture_for_digest())\n";
 
-/// Lines that show two states from shortly before their first difference on.
-std::string difference_of(const std::string& one, const Bytes& state_of_one,
-                          const std::string& other, const Bytes& state_of_other);
+/// Lines that show two states or replies from shortly before their first difference on.
+std::string difference_of(const std::string& one, const Bytes& bytes_of_one,
+                          const std::string& other, const Bytes& bytes_of_other);
+/// Names the second of two compared nodes. A node meets itself if it applies its log again.
+std::string second_node_name(NodeId first, NodeId second);
 
 /// Compares every node with the first one that reached the same index. Keeps the first difference.
 class Comparison {
@@ -51,6 +53,7 @@ class Comparison {
     Bytes bytes;
   };
 
+  static std::string reply_difference(const char* verb, const Seen& first, const Seen& second);
   std::string state_difference(NodeId node, Index index, const Bytes& state);
   std::string cause() const;
 

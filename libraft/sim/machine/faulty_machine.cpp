@@ -54,6 +54,7 @@ class FaultyMachine::Port : public Base {
  public:
   Port(Base& inner, FaultyMachine& owner) : inner_(inner), owner_(owner) {}
 
+  KnownCommands known_commands() const override { return inner_.known_commands(); }
   void expect(std::span<const BytesView> commands) override {
     named("expect()", [&] { inner_.expect(commands); });
   }
@@ -310,7 +311,7 @@ Result<void> FaultyMachine::refusal(MachineCall call) {
   world_.effects().hit(Fault::machine_full);
   world_.trace().event(node_.id, "finds no space", {}, [&] { return "in " + name_of_call(call); });
   world_.effects().reach(name_of_call(call) + " without space");
-  return Error{Errc::storage_full, full_store_text};
+  return Error{Errc::storage_full, "the simulated store is full", full_store};
 }
 
 std::unique_ptr<SnapshotReader> FaultyMachine::captured(std::unique_ptr<SnapshotReader> reader) {

@@ -52,6 +52,7 @@ class FlushedMachine final : public DurableStateMachine {
   Result<void> flush();
   void suffer_from(const Damage& damage) { damage_ = &damage; }
 
+  KnownCommands known_commands() const override { return machine_.known_commands(); }
   Bytes apply(const AppliedEntry& entry) override {
     is_staged_ = true;
     return machine_.apply(entry);
@@ -84,6 +85,7 @@ class FlushedMachine final : public DurableStateMachine {
   Result<void> commit(Index applied, std::span<const MetaRecord> meta) override;
   Result<std::vector<MetaRecord>> load_meta() override;
   Index durable_index() const override { return points_.durable_index(); }
+  bool has_prior_state() const override { return false; }
   void request_durable(Index) override { flush_wanted_ = true; }
   Result<void> restore(SnapshotReader& snapshot, Index applied,
                        std::span<const MetaRecord> meta) override;

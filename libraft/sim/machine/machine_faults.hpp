@@ -21,8 +21,9 @@ enum class MachineCall : std::uint8_t {
   count_  ///< The number of enumerators above.
 };
 
-/// The Error::detail that a simulated store returns when it is full.
-inline constexpr const char* full_store_text = "the simulated store is full";
+/// The Error::cause that a simulated store returns when it is full. The library has none of this
+/// value, so a checker can tell the store's error from that of a full disk.
+inline constexpr raft::Cause full_store{255};
 
 /// How long a machine's work takes on a worker.
 struct MachineCosts {

@@ -1,10 +1,12 @@
 #include "sim/machine/observed_machine.hpp"
 
+#include <bit>
 #include <utility>
 #include <vector>
 
 #include <libraft/bytes.hpp>
 #include "core/random.hpp"
+#include "sim/faults/releases.hpp"
 #include "sim/machine/own_command.hpp"
 #include "sim/world/digest.hpp"
 
@@ -31,8 +33,10 @@ class HeadedReader final : public SnapshotReader {
   std::unique_ptr<SnapshotReader> rest_;
 };
 
-/// States are compared at every so many entries, at the same ones on all nodes.
-constexpr std::uint64_t compared_every = 8;
+/// A state below `small_state_bytes` is compared at every so many entries. The interval of a larger
+/// one may grow with its size, so that the cost for each entry stays the same.
+constexpr std::uint64_t small_state_interval = 8;
+constexpr std::uint64_t small_state_bytes = std::uint64_t{64} << 10;
 
 }  // namespace
 
@@ -46,17 +50,24 @@ std::chrono::milliseconds date_on(NodeId node, Index index) {
 
 ObservedMachine::ObservedMachine(NodeId node, std::unique_ptr<StateMachine> machine,
                                  const Subject& subject, Checkers& checkers, Executions& executions,
-                                 Comparison* comparison, Recorder recorder,
-                                 std::optional<bool> may_block)
+                                 Comparison* comparison, Recorder recorder, const Profile& profile)
     : node_(node),
       subject_(subject),
       checkers_(checkers),
       executions_(executions),
       comparison_(comparison),
       recorder_(recorder),
-      may_block_(may_block),
+      may_block_(profile.machine_blocks),
+      compares_large_states_rarely_(profile.compares_large_states_rarely),
+      compared_every_(small_state_interval),
       machine_(std::move(machine)) {
   if (comparison_ != nullptr) comparison_->started(node_);
+}
+
+KnownCommands ObservedMachine::known_commands() const {
+  return machine_->known_commands().with([](BytesView command) {
+    return is_own_command(command) ? std::optional<std::uint32_t>(1) : std::nullopt;
+  });
 }
 
 void ObservedMachine::expect(std::span<const BytesView> commands) {
@@ -82,7 +93,7 @@ Bytes ObservedMachine::apply(const AppliedEntry& entry) {
   const std::uint64_t command = digest_of(entry.command);
   const bool is_own = is_own_command(entry.command);
   if (!is_own) recorder_.applies(entry);
-  before_call(entry, subject_.version_of && !is_own ? subject_.version_of(entry.command) : 1);
+  before_call(entry, is_own ? 1 : version_needed_by(entry.command, subject_, *machine_));
   Bytes reply;
   bool read_clock = false;
   if (is_own) {
@@ -145,7 +156,8 @@ void ObservedMachine::after_call(const AppliedEntry& entry, const Bytes& reply, 
   if (!is_staged_) {
     const bool is_time = entry.command == time_call;
     if (is_time || !is_own_command(entry.command)) check();
-    if (is_time || entry.index.value % compared_every == 0) compare_state();
+    const bool is_small = compared_every_ == small_state_interval;
+    if ((is_time && is_small) || entry.index.value % compared_every_ == 0) compare_state();
   }
   next_deadline();  // Compares it with that of the other nodes.
 }
@@ -219,7 +231,10 @@ void ObservedMachine::check() {
 
 void ObservedMachine::compare_state() {
   if (subject_.read) read_something();
-  checkers_.state(node_, applied_, digest_of(state()));
+  const Bytes now = state();
+  checkers_.state(node_, applied_, digest_of(now));
+  if (!compares_large_states_rarely_) return;
+  compared_every_ = small_state_interval * std::bit_ceil(now.size() / small_state_bytes + 1);
 }
 
 std::unique_ptr<SnapshotReader> ObservedMachine::capture() {

@@ -8,11 +8,12 @@
 #include <optional>
 
 #include <libraft/sim.hpp>
-#include "sandbox/date.hpp"
 #include "sim/checkers/checkers.hpp"
 #include "sim/faults/damage.hpp"
 #include "sim/machine/comparison.hpp"
 #include "sim/machine/transcript.hpp"
+#include "sim/run/profile.hpp"
+#include "sim/sandbox/date.hpp"
 
 namespace raft::sim {
 
@@ -35,7 +36,7 @@ class ObservedMachine final : public StateMachine {
   /// nothing but applied() may be called.
   ObservedMachine(NodeId node, std::unique_ptr<StateMachine> machine, const Subject& subject,
                   Checkers& checkers, Executions& executions, Comparison* comparison,
-                  Recorder recorder, std::optional<bool> may_block);
+                  Recorder recorder, const Profile& profile);
 
   StateMachine& inner() { return *machine_; }
   const StateMachine& inner() const { return *machine_; }
@@ -71,6 +72,7 @@ class ObservedMachine final : public StateMachine {
   void violated(const char* invariant, const std::string& what,
                 const std::string& explanation = {});
 
+  KnownCommands known_commands() const override;
   void expect(std::span<const BytesView> commands) override;
   Bytes apply(const AppliedEntry& entry) override;
   std::optional<Deadline> next_deadline() const override;
@@ -98,6 +100,10 @@ class ObservedMachine final : public StateMachine {
   Comparison* const comparison_;
   Recorder recorder_;
   const std::optional<bool> may_block_;  ///< Absent: as the machine says.
+  const bool compares_large_states_rarely_;
+  /// States are compared at the indexes that are multiples of this. It is a power of two, so two
+  /// nodes that have measured different sizes still meet at the larger of their intervals.
+  std::uint64_t compared_every_;
   Damage* damage_ = nullptr;
   Index applied_;
   mutable std::optional<Deadline> deadline_;

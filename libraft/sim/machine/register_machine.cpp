@@ -20,7 +20,7 @@ constexpr std::uint64_t alarm_millis_max = 3000;
 enum class CommandKind : std::uint8_t {
   of_version_1,
   of_version_2,  ///< Also sets the alarm.
-  undeclared,    ///< Of version 2, but proposed without saying so.
+  undeclared,    ///< Of version 2, but both releases declare it as of version 1.
 };
 
 CommandKind kind_of_command(BytesView command) {
@@ -52,6 +52,12 @@ std::optional<Registers::Set> decode(BytesView bytes) {
   return set;
 }
 
+template <std::uint32_t release>
+std::optional<std::uint32_t> version_in_release(BytesView command) {
+  const std::uint32_t needed = kind_of_command(command) == CommandKind::of_version_2 ? 2 : 1;
+  return needed <= release ? std::optional(needed) : std::nullopt;
+}
+
 Bytes key_of(std::uint64_t number) { return "k" + std::to_string(number); }
 
 }  // namespace
@@ -66,6 +72,10 @@ Bytes RegisterMachine::apply(const AppliedEntry& entry) {
   if (!set) return "not a command";
   if (kind_of_command(entry.command) == CommandKind::of_version_2) set_alarm(entry);
   return std::exchange(values_[set->key], std::move(set->value));
+}
+
+KnownCommands RegisterMachine::known_commands() const {
+  return version_ < 2 ? version_in_release<1> : version_in_release<2>;
 }
 
 /// The earlier of two alarms counts.
@@ -130,9 +140,6 @@ Subject register_subject() {
   subject.machine_version = 2;
   subject.machine = [] { return std::make_unique<RegisterMachine>(2); };
   subject.earlier_machine = [] { return std::make_unique<RegisterMachine>(1); };
-  subject.version_of = [](BytesView command) -> std::uint32_t {
-    return kind_of_command(command) == CommandKind::of_version_2 ? 2 : 1;
-  };
   subject.command = [](const Draw& draw, std::uint64_t number) {
     Registers::Set set;
     set.key = key_of(draw(0, keys));

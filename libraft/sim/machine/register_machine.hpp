@@ -23,6 +23,7 @@ class RegisterMachine final : public StateMachine {
 
   /// A reply is the value that was there before.
   Bytes apply(const AppliedEntry& entry) override;
+  KnownCommands known_commands() const override;
   std::optional<Deadline> next_deadline() const override;
   void on_time(const AppliedEntry& entry) override;
   std::unique_ptr<SnapshotReader> capture() override;

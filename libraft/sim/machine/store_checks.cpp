@@ -3,10 +3,10 @@
 #include <algorithm>
 
 #include <libraft/bytes.hpp>
-#include <libraft/detail/phrases.hpp>
 #include "replica/machine/guarded.hpp"
-#include "sandbox/folder.hpp"
 #include "sim/machine/stored_machine.hpp"
+#include "sim/sandbox/folder.hpp"
+#include "util/phrases.hpp"
 #include "util/printable.hpp"
 
 namespace raft::sim {
@@ -39,7 +39,7 @@ std::string lines_of_losses(const std::vector<std::string>& losses) {
 /// Describes the lost writes for the report on a store that has returned wrong data.
 std::string lines_of_damage(const std::vector<std::string>& losses) {
   std::string lines = lines_of_losses(losses);
-  if (lines.find(detail::phrase::has_zeros) == std::string::npos) return lines;
+  if (lines.find(phrase::has_zeros) == std::string::npos) return lines;
   return lines + "  (unsynced writes reach the disk in any order, so a log needs checksums)\n";
 }
 

@@ -12,9 +12,9 @@
 
 #include <libraft/sim.hpp>
 #include "core/random.hpp"
-#include "sandbox/folder.hpp"
 #include "sim/machine/observed_machine.hpp"
 #include "sim/machine/store_checks.hpp"
+#include "sim/sandbox/folder.hpp"
 
 namespace raft::sim {
 
@@ -70,6 +70,7 @@ class StoredMachine final : public DurableStateMachine {
   /// `observed` must wrap a DurableStateMachine that keeps its files in `store.folder`.
   StoredMachine(ObservedMachine& observed, Store& store, StoreOpener open);
 
+  KnownCommands known_commands() const override { return observed_.known_commands(); }
   void expect(std::span<const BytesView> commands) override { observed_.expect(commands); }
   Bytes apply(const AppliedEntry& entry) override;
   std::optional<Deadline> next_deadline() const override { return observed_.next_deadline(); }

@@ -144,7 +144,7 @@ void Liveness::heals() {
 
 // The pause between two comparisons doubles while the faults last.
 void Liveness::confirms_copies() {
-  const GroupOptions& options = world_.profile().group;
+  const TunedOptions& options = world_.profile().group;
   if (has_failed() || !options.integrity.compare) return;
   const std::vector<NodeId> ids = judged();
   const auto is_confirmed = [&](GroupId group) {
@@ -163,7 +163,7 @@ void Liveness::confirms_copies() {
              !node.process->disk_error();
     });
   };
-  const Duration patience = 2 * world_.now() + 3 * options.timing.snapshot_patience;
+  const Duration patience = 2 * world_.now() + 3 * options.tuning.snapshot_patience;
   const bool are_confirmed = world_.run_until([&] { return all_groups(is_confirmed); }, patience);
   require(has_failed() || are_confirmed, "H10", "a state stays a copy although all members are up");
   converges();
@@ -267,7 +267,7 @@ bool Liveness::choose_core() {
 // Without pre-votes a node that does not hear the leader unseats it again and again, as in Raft
 // itself (thesis 9.6). So it must not be able to send.
 void Liveness::strike(NodeId id) {
-  const GroupOptions& options = world_.profile().group;
+  const TunedOptions& options = world_.profile().group;
   const std::uint64_t drawn = random_.between(0, static_cast<std::uint64_t>(Absence::count_));
   Absence absence = static_cast<Absence>(drawn);
   if (absence > Absence::cut && !(options.pre_vote && options.check_quorum)) absence = Absence::cut;
@@ -335,7 +335,7 @@ void Liveness::damage_core() {
   damage_state(world_, spare_, {}, true);
   clients_.front().inquiries().compare(spare_);
   const Duration patience =
-      100 * timeout_ + 8 * world_.profile().group.timing.snapshot_patience + catching_up;
+      100 * timeout_ + 8 * world_.profile().group.tuning.snapshot_patience + catching_up;
   const bool has_healed = world_.run_until([&] { return is_sound(world_, {}); }, patience);
   require(has_failed() || has_healed, "H2",
           node_name(spare_) + " does not heal beside a sound majority");

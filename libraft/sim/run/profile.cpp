@@ -21,32 +21,34 @@ class Dice {
   core::Random random_;
 };
 
-void draw_limits(Dice& dice, GroupOptions& options) {
+void draw_limits(Dice& dice, TunedOptions& options) {
   Limits& limits = options.limits;
-  if (dice.chance(40)) limits.append_bytes_max = dice.between(1, 2000);
-  if (dice.chance(30)) limits.inflight_bytes_max = dice.between(1, 5000);
-  if (dice.chance(30)) limits.inflight_appends_max = dice.between(1, 5);
+  core::Tuning& tuning = options.tuning;
+  if (dice.chance(40)) tuning.append_bytes_max = dice.between(1, 2000);
+  if (dice.chance(30)) tuning.inflight_bytes_max = dice.between(1, 5000);
+  if (dice.chance(30)) tuning.inflight_appends_max = dice.between(1, 5);
   if (dice.chance(30)) limits.uncommitted_bytes_max = dice.between(1, 5000);
-  if (dice.chance(30)) limits.apply_bytes_max = dice.between(1, 2000);
+  if (dice.chance(30)) tuning.apply_bytes_max = dice.between(1, 2000);
   if (dice.chance(60)) limits.log_cache_bytes = dice.between(0, 2000);
   if (dice.chance(20)) limits.pending_proposals_max = dice.between(1, 10);
-  if (dice.chance(20)) limits.pending_reads_max = dice.between(1, 4);
+  if (dice.chance(20)) tuning.pending_reads_max = dice.between(1, 4);
   if (dice.chance(20)) limits.command_bytes_max = dice.between(100, 4000);
   if (dice.chance(20)) options.retention.log_hold_bytes_max = dice.between(1000, 20'000);
   // Mostly so small that one transfer takes many chunks, windows and turns.
-  if (dice.chance(80)) limits.snapshot_chunk_bytes = dice.between(30, 1500);
-  if (dice.chance(80)) limits.snapshot_window_bytes = dice.between(1, 3000);
-  if (dice.chance(50)) limits.gathered_bytes_max = dice.between(0, 2000);
+  if (dice.chance(80)) tuning.snapshot_chunk_bytes = dice.between(30, 1500);
+  if (dice.chance(80)) tuning.snapshot_window_bytes = dice.between(1, 3000);
+  if (dice.chance(50)) tuning.gathered_bytes_max = dice.between(0, 2000);
 }
 
-void draw_timing(Dice& dice, GroupOptions& options) {
+void draw_timing(Dice& dice, TunedOptions& options) {
   if (!dice.chance(40)) return;
   Timing& timing = options.timing;
+  core::Tuning& tuning = options.tuning;
   timing.tick = milliseconds(dice.between(5, 30));
   timing.heartbeat = milliseconds(dice.between(30, 120));
   timing.election_timeout = timing.heartbeat * static_cast<int>(dice.between(4, 12));
-  timing.snapshot_retry = milliseconds(dice.between(20, 1000));
-  timing.snapshot_patience = timing.snapshot_retry * static_cast<int>(dice.between(3, 30));
+  tuning.snapshot_retry = milliseconds(dice.between(20, 1000));
+  tuning.snapshot_patience = tuning.snapshot_retry * static_cast<int>(dice.between(3, 30));
 }
 
 /// Draws how the run ends. Few runs lose more directories than the cluster can bear, since they
@@ -152,7 +154,7 @@ Profile draw_profile(std::uint64_t seed, const Options& options) {
   }
 
   Dice dice(seed * 8 + 2);
-  GroupOptions& group = profile.group;
+  TunedOptions& group = profile.group;
   profile.is_durable = dice.chance(35);
   profile.machine_blocks = dice.chance(50);
   profile.has_initial_members = dice.chance(40);

@@ -7,6 +7,7 @@
 
 #include <libraft/options.hpp>
 #include <libraft/sim.hpp>
+#include "replica/tuned_options.hpp"
 
 namespace raft::sim {
 
@@ -18,9 +19,11 @@ struct Profile {
   std::set<Fault> faults;   ///< Drawn for this run.
   std::set<Fault> allowed;  ///< For all runs; those after the recovery may be any of these.
 
-  GroupOptions group;
+  TunedOptions group;
   bool is_durable = false;
   std::optional<bool> machine_blocks = true;  ///< Absent: as the machine itself says.
+  /// The larger the state of a machine in memory is, the less often the nodes' states are compared.
+  bool compares_large_states_rarely = false;
   bool has_initial_members =
       false;                        ///< All start with the same list; else one founds, others join.
   std::int64_t drift_permille = 0;  ///< Clocks run up to so much fast or slow.

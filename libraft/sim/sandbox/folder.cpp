@@ -1,4 +1,4 @@
-#include "sandbox/folder.hpp"
+#include "sim/sandbox/folder.hpp"
 
 #include <algorithm>
 #include <array>
@@ -16,7 +16,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "sandbox/system_calls.hpp"
+#include "sim/sandbox/system_calls.hpp"
 
 namespace raft::sandbox {
 namespace {
@@ -285,7 +285,10 @@ int Folder::rename(int base, const char* to, const std::function<int()>& real) {
   // The lock is held during the rename, or list() could miss both the old and the new name.
   const std::lock_guard lock(registry().mutex);
   if (registry().folders.empty()) return real();
-  if (Folder* const folder = holding(fs::path(path_of(base)) / to)) folder->step();
+  // A disk map names its folder by a link in /proc.
+  std::error_code ignored;
+  const fs::path parent = fs::canonical((fs::path(path_of(base)) / to).parent_path(), ignored);
+  if (Folder* const folder = holding(parent)) folder->step();
   return real();
 }
 

@@ -1,10 +1,10 @@
-#include "sandbox/image.hpp"
+#include "sim/sandbox/image.hpp"
 
 #include <algorithm>
 #include <cstddef>
 #include <utility>
 
-#include <libraft/detail/phrases.hpp>
+#include "util/phrases.hpp"
 
 namespace raft::sandbox {
 namespace {
@@ -38,7 +38,7 @@ std::string loss_of_content(const Bytes& before, const Bytes& after) {
     return "has only " + std::to_string(same) + " of its " + std::to_string(before.size()) +
            " bytes";
   }
-  return detail::phrase::has_zeros + (" or older bytes, first at offset " + std::to_string(same));
+  return phrase::has_zeros + (" or older bytes, first at offset " + std::to_string(same));
 }
 
 }  // namespace

@@ -7,7 +7,6 @@
 #include <utility>
 #include <vector>
 
-#include <libraft/detail/phrases.hpp>
 #include "replica/members/admission.hpp"
 #include "sim/world/digest.hpp"
 
@@ -175,7 +174,7 @@ Result<Value> SimulatedPort::cancellable(const char* what, Kind kind, Time until
 std::optional<Error> SimulatedPort::await_replica(Time until) {
   const auto waits = [this] { return world_.is_up(id_) && world_.replica(id_) == nullptr; };
   if (waits() && !tasks_.wait_for([&] { return !waits(); }, time_until(until), id_)) {
-    return Error{Errc::no_leader, std::string(detail::phrase::waiting_for) + "other nodes"};
+    return Error{Errc::no_leader, "waiting for other nodes", raft::Cause::not_started};
   }
   if (world_.is_up(id_)) return std::nullopt;
   tasks_.sleep(refusal_time);

@@ -132,12 +132,6 @@ bool Tasks::has_awaited_but(std::uint64_t caller) const {
       tasks_, [&](const Entry& task) { return task.is_awaited && task.number != caller; });
 }
 
-bool Tasks::has_unrun() const {
-  return std::ranges::any_of(tasks_, [this](const Entry& task) {
-    return task.is_awaited && task.number > last_number_at_step_;
-  });
-}
-
 // --- waiting ---
 
 bool Tasks::may_act() {
@@ -228,7 +222,6 @@ void Tasks::after_action() {
 
 /// Resumes one ready task. If no task is ready, runs the next simulation event.
 void Tasks::step() {
-  last_number_at_step_ = last_number_;
   std::vector<Entry*> ready;
   for (Entry& task : tasks_) {
     if (is_ready(task)) ready.push_back(&task);
@@ -240,7 +233,6 @@ void Tasks::step() {
   current_ = ready[random_.between(0, ready.size())];
   current_->coroutine.resume();
   current_ = nullptr;
-  last_number_at_step_ = last_number_;
   tasks_.remove_if([](const Entry& task) { return task.coroutine.has_ended(); });
   unwind_ending();
 }

@@ -9,7 +9,7 @@
 #include <utility>
 
 #include "core/random.hpp"
-#include "sandbox/coroutine.hpp"
+#include "sim/sandbox/coroutine.hpp"
 #include "sim/world/world.hpp"
 
 namespace raft::sim {
@@ -47,10 +47,6 @@ class Tasks {
   /// Whether any task with `is_awaited` is still running, other than task number `caller`. The
   /// number is passed in because caller() returns 0 while a wait condition is evaluated.
   bool has_awaited_but(std::uint64_t caller) const;
-
-  /// Whether an awaited task (see spawn()) has yet to start, because it was spawned after the last
-  /// simulation step.
-  bool has_unrun() const;
 
   // --- for the caller ---
   /// Whether the caller may act on the cluster. False in a destructor that runs while its task
@@ -112,7 +108,6 @@ class Tasks {
   Entry* current_ = nullptr;  ///< The running task, or null while the test itself runs.
   bool is_stepping_ = false;
   std::uint64_t last_number_ = 0;
-  std::uint64_t last_number_at_step_ = 0;
   bool is_closed_ = false;
   bool has_warned_ = false;
   Duration counted_at_{0};

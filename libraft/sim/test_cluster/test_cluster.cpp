@@ -47,6 +47,7 @@ Profile calm_profile(const Subject& subject, std::uint64_t seed, const TestOptio
   profile.group.founding = {};
   profile.is_durable = static_cast<bool>(subject.durable_machine);
   profile.machine_blocks = std::nullopt;
+  profile.compares_large_states_rarely = true;
   return profile;
 }
 
@@ -220,7 +221,7 @@ void TestCluster::Impl::end_tasks() {
 void TestCluster::Impl::finish() {
   require(tasks.caller() == 0 && !tasks.is_within_step(), "only the test itself may call finish()");
   if (!tasks.is_closed()) {
-    verdict.check_tasks_have_run(tasks);
+    verdict.check_tasks_have_ended(tasks);
     end_tasks();
     verdict.check_machines();
     verdict.check_loading();
@@ -230,11 +231,8 @@ void TestCluster::Impl::finish() {
 
 void TestCluster::Impl::finish_in_destructor() {
   if (tasks.is_closed() || std::uncaught_exceptions() > exceptions_before_) return;
-  verdict.check_tasks_have_run(tasks);
-  end_tasks();
-  if (is_reported_) return;
-  verdict.check_machines();
-  tasks.after_action();
+  if (is_reported_) return end_tasks();
+  finish();
 }
 
 /// Shuts the node down cleanly. Returns false if a task has started the node again meanwhile.

@@ -31,9 +31,11 @@ void Verdict::compare_machines() {
   }
 }
 
-void Verdict::check_tasks_have_run(const Tasks& tasks) {
-  if (!tasks.has_unrun()) return;
-  world_.violated({}, task_failure, "a task has never run: wait for it with await_tasks()");
+void Verdict::check_tasks_have_ended(const Tasks& tasks) {
+  const std::string running = tasks.awaited();
+  if (running.empty()) return;
+  world_.violated({}, task_failure,
+                  "the test has ended before " + running + ": call await_tasks() first");
 }
 
 void Verdict::check_machines() {

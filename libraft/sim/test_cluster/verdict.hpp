@@ -18,7 +18,7 @@ class Verdict {
   void compare_machines();
 
   // --- at the end of a test ---
-  void check_tasks_have_run(const Tasks& tasks);
+  void check_tasks_have_ended(const Tasks& tasks);
   void check_machines();
   void check_loading();
 

@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <utility>
 
-#include <libraft/detail/phrases.hpp>
 #include "protocol/features.hpp"
 #include "replica/bootstrap/founding.hpp"
 #include "replica/machine/guarded.hpp"
@@ -13,6 +12,7 @@
 #include "storage/snapshot_format.hpp"
 #include "util/assert.hpp"
 #include "util/crc32c.hpp"
+#include "util/phrases.hpp"
 
 namespace raft::sim {
 namespace {
@@ -28,7 +28,7 @@ constexpr EntryId backup_last{Term{3}, Index{40}};
 
 }  // namespace
 
-GroupLife::GroupLife(const Parts& parts, const GroupOptions& options)
+GroupLife::GroupLife(const Parts& parts, const TunedOptions& options)
     : world_(parts.world),
       node_(parts.node),
       id_(options.group),
@@ -36,8 +36,7 @@ GroupLife::GroupLife(const Parts& parts, const GroupOptions& options)
       log_time_(world_.log_time_checks(id_)),
       worker_(parts.worker),
       observed_(node_.id, open_machine(), world_.subject(), checkers_, world_.executions(id_),
-                world_.comparison(id_), Recorder(world_, node_, id_),
-                world_.profile().machine_blocks),
+                world_.comparison(id_), Recorder(world_, node_, id_), world_.profile()),
       stored_(stored_machine()),
       flushed_(!world_.profile().is_durable || world_.subject().durable_machine
                    ? nullptr
@@ -163,8 +162,8 @@ Result<std::unique_ptr<StateMachine>> GroupLife::make_machine(const std::string&
   } catch (const NewerFormat& error) {
     return Error{Errc::newer_format, error.what()};
   } catch (const std::exception& error) {
-    return Error{Errc::machine_failed, std::string(detail::phrase::state_machine) +
-                                           detail::phrase::threw + ": " + error.what()};
+    return Error{Errc::machine_failed,
+                 std::string(phrase::state_machine) + phrase::threw + ": " + error.what()};
   }
 }
 
@@ -516,7 +515,7 @@ void GroupLife::flush_if_wanted() {
   const Duration delay = std::chrono::milliseconds(world_.jobs().random.between(1, 60));
   later(delay, [this] {
     // The flush captures the user's machine, which may throw.
-    const auto flushed = replica::guarded(Errc::machine_failed, detail::phrase::state_machine, [&] {
+    const auto flushed = replica::guarded(Errc::machine_failed, phrase::state_machine, [&] {
       try {
         return flushed_->flush();
       } catch (const std::exception& error) {
@@ -554,10 +553,10 @@ void GroupLife::sends(const Message& message) {
 
 void GroupLife::sends(const ServiceMessage& message) {
   has_offered_ = has_offered_ || std::holds_alternative<HealReply>(message.body);
-  const std::size_t chunk_bytes = hosted_.options().limits.snapshot_chunk_bytes;
+  const std::size_t chunk_bytes = hosted_.options().tuning.snapshot_chunk_bytes;
   const auto* chunk = std::get_if<Chunk>(&message.body);
   if (chunk != nullptr && chunk->offset > 0 && !chunk->bytes.empty() &&
-      chunk_bytes < Limits{}.snapshot_chunk_bytes) {
+      chunk_bytes < core::Tuning{}.snapshot_chunk_bytes) {
     world_.effects().hit(Fault::small_limits);
   }
   if (const auto* request = std::get_if<ChunkRequest>(&message.body)) check_window(*request);
@@ -583,15 +582,15 @@ void GroupLife::gets(const ServiceMessage& message) {
 /// Counts full windows and batches. Refused requests are counted by the clients.
 void GroupLife::count_limits(const Message& message) {
   const core::Core& core = replica()->core();
-  const Limits& limits = hosted_.options().limits;
+  const core::Tuning& tuning = hosted_.options().tuning;
   const auto* append = std::get_if<AppendRequest>(&message.body);
   if (append == nullptr || append->entries.empty() || !core.is_leader()) return;
   const auto peer = core.leader_state()->peers.find(message.to);
   if (peer == core.leader_state()->peers.end()) return;
-  const bool is_full = limits.inflight_appends_max < Limits{}.inflight_appends_max &&
-                       peer->second.inflight.appends() >= limits.inflight_appends_max;
+  const bool is_full = tuning.inflight_appends_max < core::Tuning{}.inflight_appends_max &&
+                       peer->second.inflight.appends() >= tuning.inflight_appends_max;
   const bool is_cut =
-      limits.append_bytes_max < Limits{}.append_bytes_max &&
+      tuning.append_bytes_max < core::Tuning{}.append_bytes_max &&
       append->prev.index.value + append->entries.size() < core.log().last_index().value;
   if (is_full || is_cut) world_.effects().hit(Fault::small_limits);
 }

@@ -36,7 +36,7 @@ class GroupLife final : private replica::Worker {
     std::uint64_t earlier_runs = 0;  ///< Of groups that this process has stopped.
   };
 
-  GroupLife(const Parts& parts, const GroupOptions& options);
+  GroupLife(const Parts& parts, const TunedOptions& options);
 
   /// As HostedGroup::open(), for the release that the node runs.
   Result<void> open();
@@ -59,7 +59,7 @@ class GroupLife final : private replica::Worker {
   bool is_undisturbed() const;
   /// To be called by every read function.
   void is_read();
-  /// Pending ones, which are exempt from Limits::pending_reads_max.
+  /// Pending ones, which are exempt from Tuning::pending_reads_max.
   std::size_t stale_reads = 0;
 
   /// Runs a function on the node's loop, unless the group has stopped by then.

@@ -238,7 +238,7 @@ Result<void> Process::start_group(GroupId id, const Founding& founding) {
     node_.stores.erase(id);
     node_.damage[id] = {.has_struck = node_.damage[id].has_struck};
   }
-  GroupOptions options = world_.profile().group;
+  TunedOptions options = world_.profile().group;
   options.group = id;
   options.founding = founding;
   if (id != GroupId{}) {

@@ -2,8 +2,8 @@
 
 #include <chrono>
 
-#include <libraft/detail/phrases.hpp>
 #include "sim/world/world.hpp"
+#include "util/phrases.hpp"
 
 namespace raft::sim {
 
@@ -23,7 +23,7 @@ void Voice::say(LogLevel level, std::string_view line) {
   constexpr Duration period = std::chrono::seconds(5);
   constexpr std::uint64_t repetitions_max = 40;
   if (world_.trace().prints()) world_.trace().remark(node_, "says " + std::string(line));
-  if (line.find(detail::phrase::waits_for_fresh_snapshot) != std::string_view::npos) {
+  if (line.find(phrase::waits_for_fresh_snapshot) != std::string_view::npos) {
     world_.effects().reach("a peer waits for a fresh snapshot");
   }
   if (level < LogLevel::warning) return;

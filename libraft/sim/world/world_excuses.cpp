@@ -79,15 +79,14 @@ void World::judge_start(Node& node, const Result<void>& started) {
   const bool is_full = !started && started.code() == Errc::storage_full &&
                        (node.disk->faults().free_bytes() != ~std::uint64_t{0} ||
                         now() < node.machine_faults.full_until);
-  if (is_full && started.error().detail.find(full_store_text) != std::string::npos) {
+  if (is_full && started.error().cause == full_store) {
     violated({}, "V19", node_name(node.id) + " does not start while a restore lacks space");
   }
   if (!started && node.machine_faults.has_failed) return;
   // A node may fail to start if it detects injected damage that it cannot repair.
   const auto has_struck = [](const auto& item) { return item.second.has_struck; };
   if (!started && (started.code() == Errc::corrupt || started.code() == Errc::data_missing) &&
-      (!profile_.group.integrity.heal ||
-       started.error().detail.find(".differs") != std::string::npos) &&
+      (!profile_.group.integrity.heal || started.error().cause == raft::Cause::state_differs) &&
       std::ranges::any_of(node.damage, has_struck)) {
     node.is_lost = true;
   }
