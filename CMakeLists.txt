@@ -27,6 +27,9 @@ include(${PROJECT_SOURCE_DIR}/libraft/cmake/toolchain.cmake)
 include(${PROJECT_SOURCE_DIR}/libraft/cmake/packages.cmake)
 
 add_subdirectory(libraft)
+if(LIBRAFT_BUILD_RAFT_SIM)  # It needs no other test, and is built beside the library.
+  add_subdirectory(tests/simulation/raft-sim libraft/raft-sim)
+endif()
 if(LIBRAFT_BUILD_KVSERVER)
   add_subdirectory(kvserver)
 endif()

@@ -20,9 +20,12 @@ function(raft_layer name)
   endif()
 endfunction()
 
-foreach(folder util protocol core wire storage legacy replica server net control node sandbox sim)
+foreach(folder util protocol core transport storage legacy replica server transport/tcp node/control
+               node)
   add_subdirectory(src/${folder})
 endforeach()
+add_subdirectory(sim/sandbox)
+add_subdirectory(sim)
 
 # The public headers alone.
 add_library(raft_util_headers INTERFACE)
@@ -71,10 +74,6 @@ target_link_libraries(libraft_raft INTERFACE
   libraft::boost OpenSSL::SSL libraft::rocksdb Threads::Threads)
 
 add_subdirectory(raftctl)
-
-if(LIBRAFT_BUILD_RAFT_SIM)
-  add_subdirectory(raft-sim)
-endif()
 
 if(LIBRAFT_INSTALL)
   include(${PROJECT_SOURCE_DIR}/libraft/cmake/install.cmake)

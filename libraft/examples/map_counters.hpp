@@ -10,6 +10,12 @@ class MapCounters final : public raft::DurableStateMachine {
  public:
   explicit MapCounters(const std::string& folder) : map_(raft::open_disk_map(folder).value()) {}
 
+  static std::optional<std::uint32_t> version_of(std::string_view command) {
+    if (command.starts_with("add ") || command.starts_with("del ")) return 1;
+    return std::nullopt;
+  }
+  raft::KnownCommands known_commands() const override { return version_of; }
+
   /// "add NAME AMOUNT" replies with the new value; "del NAME" replies with the deleted value.
   std::string apply(const raft::AppliedEntry& entry) override {
     std::istringstream words{std::string(entry.command)};
@@ -18,19 +24,17 @@ class MapCounters final : public raft::DurableStateMachine {
     words >> verb >> name;
     if (verb != "add" && verb != "del") throw raft::NewerFormat("the command " + verb);
     std::uint64_t amount = 0;
-    if (!is_key(name)) return "bad name";
+    if (name.empty()) return "bad name";
     if (verb == "add" && !(words >> amount)) return "bad amount";
-    // put() and erase() write the key that find() has looked up last.
     const std::optional<raft::BytesView> old = map_->find(name);
     std::string value = std::to_string((old ? std::stoull(std::string(*old)) : 0) + amount);
-    if (verb == "add") map_->put(value);
-    if (verb == "del" && old) map_->erase();
+    if (verb == "add" && !map_->put(name, value)) return "bad name";  // It is too long.
+    if (verb == "del") map_->erase(name);
     return value;
   }
 
   /// For Server::read. Throws if the disk fails.
   std::string get(const std::string& name) const {
-    if (!is_key(name)) return "bad name";
     std::string found = "0";
     const auto keep = [&found](raft::BytesView, raft::BytesView value) {
       found = value;
@@ -49,14 +53,12 @@ class MapCounters final : public raft::DurableStateMachine {
   }
   std::unique_ptr<raft::SnapshotReader> capture() override { return map_->capture(); }
   raft::Result<std::vector<raft::MetaRecord>> load_meta() override { return map_->load_meta(); }
+  bool has_prior_state() const override { return false; }  // Only commit() and restore() write.
   raft::Index durable_index() const override { return map_->durable_index(); }
   void request_durable(raft::Index upto) override { map_->request_durable(upto); }
   std::optional<raft::Error> damage() const override { return map_->damage(); }
   raft::Result<void> quarantine_state() override { return map_->quarantine(); }
 
  private:
-  /// The map aborts the process for any other key, so check each one that a client has chosen.
-  static bool is_key(const std::string& name) { return !name.empty() && name.size() <= 65'535; }
-
   const std::unique_ptr<raft::DurableMap> map_;
 };

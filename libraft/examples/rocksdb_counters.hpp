@@ -28,6 +28,12 @@ class Counters final : public raft::DurableStateMachine {
     durable_ = number(applied_key);
   }
 
+  static std::optional<std::uint32_t> version_of(std::string_view command) {
+    if (command.starts_with("add ") || command.starts_with("del ")) return 1;
+    return std::nullopt;
+  }
+  raft::KnownCommands known_commands() const override { return version_of; }
+
   /// "add NAME AMOUNT" replies with the new value; "del NAME" replies with the deleted value.
   std::string apply(const raft::AppliedEntry& entry) override {
     std::istringstream words{std::string(entry.command)};

@@ -14,9 +14,8 @@
 namespace {
 
 std::string answer(raft::Server& server, const Counters& counters, const std::string& line) {
-  if (line.starts_with("add ") || line.starts_with("del ")) return server.execute(line);
   if (line == "list") return server.read([&] { return counters.list(); });
-  if (line != "status") return "unknown command";
+  if (line != "status") return server.execute(line);
   const raft::Status status = server.group().status();
   return "leader " + to_string(status.leader) + " voters " +
          std::to_string(status.membership.membership->voters().size()) + " snapshots " +
@@ -41,7 +40,11 @@ int main(int argc, char** argv) try {
   Counters counters(folder + "/store");
   raft::Server server(options, counters);
   for (std::string line; std::getline(std::cin, line);) {
-    std::cout << answer(server, counters, line) << '\n' << std::flush;
+    try {
+      std::cout << answer(server, counters, line) << '\n';
+    } catch (const raft::Failure& failure) {
+      std::cout << "error: " << failure.what() << '\n';
+    }
   }
 } catch (const std::exception& error) {
   std::cerr << error.what() << '\n';

@@ -90,6 +90,13 @@ class Catalogue final : public raft::MemoryMachine {
     throw raft::NewerFormat("the command " + verb);
   }
 
+  static std::optional<std::uint32_t> version_of(std::string_view command) {
+    const std::string_view verb = command.substr(0, command.find(' '));
+    if (verb == "place" || verb == "drop" || verb == "founded" || verb == "members") return 1;
+    return std::nullopt;
+  }
+  raft::KnownCommands known_commands() const override { return version_of; }
+
   /// The first line lists the dropped groups. Each shard then has two lines.
   std::string save() const override {
     std::ostringstream out;

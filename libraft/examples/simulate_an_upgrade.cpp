@@ -12,6 +12,11 @@ class EarlierMeter final : public raft::MemoryMachine {
     if (!entry.command.starts_with("tick")) throw raft::NewerFormat("this kind of command");
     return std::to_string(++total_);
   }
+  static std::optional<std::uint32_t> version_of(std::string_view command) {
+    if (command.starts_with("tick")) return 1;
+    return std::nullopt;
+  }
+  raft::KnownCommands known_commands() const override { return version_of; }
   std::string save() const override { return std::to_string(total_); }
   void load(const std::string& saved) override { total_ = std::stol(saved); }
 
@@ -33,6 +38,12 @@ class Meter final : public raft::MemoryMachine {
     }
     return std::to_string(total_);
   }
+  static std::optional<std::uint32_t> version_of(std::string_view command) {
+    if (command.starts_with("tick")) return 1;
+    if (command.starts_with("reset")) return 2;
+    return std::nullopt;
+  }
+  raft::KnownCommands known_commands() const override { return version_of; }
   std::string save() const override { return std::to_string(total_); }
   void load(const std::string& saved) override { total_ = std::stol(saved); }
 
@@ -48,7 +59,6 @@ int main(int argc, char** argv) {
   meter.command = [](const raft::sim::Draw& draw, std::uint64_t number) {
     return (draw(0, 10) == 0 ? "reset " : "tick ") + std::to_string(number);
   };
-  meter.version_of = [](raft::BytesView command) { return command.starts_with("reset") ? 2U : 1U; };
   raft::sim::Options options;
   options.operations = 200;
   return raft::sim::simulate(meter, argc, argv, options);

@@ -17,6 +17,11 @@ struct Machine final : raft::MemoryMachine {
     if (entry.command == "expire") return store.expire(now);  // From a log of version 1.
     throw raft::NewerFormat("this kind of command");
   }
+  static std::optional<std::uint32_t> version_of(std::string_view command) {
+    if (command.starts_with("add ") || command == "expire") return 1;
+    return std::nullopt;
+  }
+  raft::KnownCommands known_commands() const override { return version_of; }
 
   std::optional<raft::Deadline> next_deadline() const override {
     if (store.by_end.empty()) return std::nullopt;

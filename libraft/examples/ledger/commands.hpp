@@ -65,10 +65,13 @@ BOOST_DESCRIBE_STRUCT(PlanInterest, (), (percent, millis))
 
 using Command = std::variant<Open, Deposit, Transfer, Close, PayInterest, Freeze, PlanInterest>;
 
-/// The version of the ledger that a command needs.
-inline std::uint32_t version_of(const Command& command) {
-  if (std::holds_alternative<PlanInterest>(command)) return 3;
-  return std::holds_alternative<Freeze>(command) ? 2 : 1;
+/// The version of the ledger that a command needs. Absent: it is none of `Commands`. Throws if its
+/// fields are wrong, which refuses the command too.
+template <class Commands>
+std::optional<std::uint32_t> version_of(std::string_view command) {
+  if (!decode<Commands>(command)) return std::nullopt;
+  if (command.starts_with(PlanInterest::name)) return 3;
+  return command.starts_with(Freeze::name) ? 2 : 1;
 }
 
 BOOST_DEFINE_ENUM_CLASS(Outcome, done, malformed, exists, no_account, bad_amount, no_funds,

@@ -17,6 +17,7 @@ inline constexpr const char* usage = R"(usage: ledger --id=N --data=DIRECTORY [F
   --listen=HOST:PORT --join=HOST:PORT
                            joins a running cluster instead
   --tls=DIRECTORY          uses TLS between the nodes, with node.pem, node.key and ca.pem
+  --trust-network=true     listens beyond loopback without TLS, where any host can take over
   --restore=FILE           bootstraps the cluster from a backup
   --priority=N             the voter with the highest priority leads
   --hold-version=N         keeps the cluster at this version of the ledger
@@ -55,6 +56,10 @@ inline void take_flag(const std::string& name, const std::string& value, Flags& 
     options.node.tls = raft::TlsFiles{.certificate = value + "/node.pem",
                                       .key = value + "/node.key",
                                       .authority = value + "/ca.pem"};
+  } else if (name == "--trust-network") {
+    if (value != "true" && value != "false")
+      throw std::invalid_argument(name + " is true or false");
+    options.node.trusts_network = value == "true";
   } else if (name == "--restore") {
     options.group.founding.backup = value;
   } else if (name == "--priority") {

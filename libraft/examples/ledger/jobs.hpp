@@ -79,7 +79,6 @@ inline void plan_interest(raft::Server& server, std::chrono::milliseconds period
   do {
     try {
       raft::ProposeOptions options(short_deadline);
-      options.machine_version = version_of(plan);
       options.term = server.await_leadership(short_deadline);
       server.propose(encode(plan), options);
       return;

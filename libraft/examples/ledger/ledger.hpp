@@ -25,6 +25,8 @@ class Ledger final : public raft::MemoryMachine {
     return to_json(Reply{outcome, outcome == Outcome::done ? ++state_.books.receipts : 0});
   }
 
+  raft::KnownCommands known_commands() const override { return version_of<Command>; }
+
   std::optional<raft::Deadline> next_deadline() const override {
     if (!interest_.due) return std::nullopt;
     return raft::Deadline({std::chrono::milliseconds(*interest_.due)}, /*since_version=*/3);

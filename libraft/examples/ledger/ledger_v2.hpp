@@ -9,10 +9,12 @@
 
 class LedgerV2 final : public raft::MemoryMachine {
  public:
+  using CommandV2 = std::variant<Open, Deposit, Transfer, Close, PayInterest, Freeze>;
+
   std::string apply(const raft::AppliedEntry& entry) override {
-    std::optional<std::variant<Open, Deposit, Transfer, Close, PayInterest, Freeze>> command;
+    std::optional<CommandV2> command;
     try {
-      command = decode<decltype(command)::value_type>(entry.command);
+      command = decode<CommandV2>(entry.command);
     } catch (const boost::system::system_error&) {
       return to_json(Reply{Outcome::malformed});
     }
@@ -21,6 +23,8 @@ class LedgerV2 final : public raft::MemoryMachine {
     const Outcome outcome = std::visit([&](const auto& one) { return run(one, entry); }, *command);
     return to_json(Reply{outcome, outcome == Outcome::done ? ++state_.books.receipts : 0});
   }
+
+  raft::KnownCommands known_commands() const override { return version_of<CommandV2>; }
 
   std::string save() const override {
     return format_ == 1 ? "1 " + to_json(state_.books) : "2 " + to_json(state_);

@@ -11,12 +11,8 @@
 
 /// Returns the command's index in the log and its reply.
 inline std::string submit(raft::Server& server, const std::string& text, raft::Session session) {
-  // An unknown command would stop every replica, so it must not reach the log.
-  const std::optional<Command> command = decode<Command>(text);
-  if (!command) throw std::invalid_argument("there is no such request");
-  raft::ProposeOptions options(std::move(session));
-  options.machine_version = version_of(*command);
-  const raft::Applied applied = server.propose(encode(*command), options);
+  const raft::ProposeOptions options(std::move(session));
+  const raft::Applied applied = server.propose(text, options);
   return raft::to_string(applied.id.index) + ' ' + applied.reply;
 }
 

@@ -54,9 +54,6 @@ int main(int argc, char** argv) {
 
   subject.machine_version = Ledger::version;
   subject.earlier_machine = [] { return std::make_unique<LedgerV2>(); };
-  subject.version_of = [](std::string_view bytes) {
-    return version_of(decode<Command>(bytes).value());
-  };
 
   raft::sim::Options options;
   options.nodes = 3;

@@ -20,6 +20,12 @@ struct Counter final : raft::MemoryMachine {
     }
     return std::to_string(count);
   }
+  static std::optional<std::uint32_t> version_of(std::string_view command) {
+    if (command == "up" || command == "down") return 1;
+    if (command == "peak") return 1;
+    return std::nullopt;
+  }
+  raft::KnownCommands known_commands() const override { return version_of; }
   std::string save() const override { return std::to_string(count) + " " + std::to_string(peak); }
   void load(const std::string& saved) override { std::istringstream(saved) >> count >> peak; }
 

@@ -8,9 +8,8 @@
 std::string address_of(std::uint64_t id) { return "127.0.0.1:" + std::to_string(7000 + id); }
 
 std::string answer(raft::Server& server, const Counter& counter, const std::string& line) {
-  if (line == "up" || line == "down") return server.execute(line);
   if (line == "get") return server.read([&] { return std::to_string(counter.count); });
-  return "no such command";
+  return server.execute(line);
 }
 
 int main(int argc, char** argv) try {
