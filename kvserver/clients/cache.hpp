@@ -431,6 +431,8 @@ class Admission;
 struct Shared {
   Shared() = default;
   Shared(const Shared&) noexcept {}
+  // A move keeps what was read from the files, since a pipe cannot be read again.
+  Shared(Shared&& other) noexcept : credentials(std::move(other.credentials)) {}
   Shared& operator=(const Shared&) noexcept {
     clear();
     credentials.reset();

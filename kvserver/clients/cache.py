@@ -37,6 +37,9 @@ _CALLS_MAX = 64  # In flight for one Cache, apart from watches and long polls.
 _BATCH_OPERATIONS_MAX = 128
 _QUERY_KEYS_MAX = 127  # A query has up to 128 parameters, and one of them is the timeout.
 _QUERY_BYTES_MAX = 7000  # Proxies commonly refuse a request line above 8 KiB.
+_SHARED_VALUE_MAX = 16 * 1024  # A larger value may cost more in JSON than its own request does.
+_LARGE_BYTES_MAX = 1024 * _SHARED_VALUE_MAX
+_LONE_READS_MAX = 8  # After so many in a row, a read no longer waits for others to join it.
 _SHORT_BODY_MAX = 64 * 1024  # A larger body may need longer than a short attempt lasts.
 _SLOW_SECONDS = 60  # After a slow attempt, all attempts get the full timeout for this long.
 _NAME_IDLE_SECONDS = 1800  # The cluster forgets a client name after an hour.
@@ -1454,37 +1457,43 @@ class _Fill:
     begun: float = -math.inf  # When the turn that got the value began.
 
 
-class _Read(NamedTuple):
-    """A `get` that waits for a shared request."""
-    key: bytes
-    future: Any  # Of asyncio. Its result is [value], or [] if the caller must read the key alone.
+class _Read:
+    """A `get` that waits for the end of its event loop's turn, and then for its request."""
+    request: _ReadRequest | None = None
+
+    def __init__(self, key: bytes, future: Any) -> None:
+        self.key = key
+        self.future = future  # Its result is [value], or [] if the caller must read the key alone.
 
 
-def _cancel_with_last_read(request: concurrent.futures.Future[Any], caller: _Caller,
-                           reads: List[_Read]) -> None:
-    """Watches one read at a time, since a callback for each would slow down all reads."""
-    wanted = next((read for read in reads if not read.future.done()), None)
-    if wanted is None:
-        request.cancel()
-        caller.leave()
-    else:
-        wanted.future.add_done_callback(lambda _: _cancel_with_last_read(request, caller, reads))
+class _ReadRequest(_Caller):
+    """The caller of a request for one or more reads. It leaves when the last of them has left."""
+    work: concurrent.futures.Future[List[bytes | None]]
+
+    def __init__(self, wanted: int) -> None:
+        self.wanted = wanted
+
+    def drop_read(self) -> None:
+        self.wanted -= 1
+        if not self.wanted:
+            self.work.cancel()
+            self.leave()
 
 
-def _settle_reads(reads: Sequence[_Read], request: Any = None) -> None:
+def _settle_reads(reads: Sequence[_Read],
+                  work: concurrent.futures.Future[List[bytes | None]] | None = None) -> None:
     """Passes on the result of the finished request. Without one, each key is read alone."""
-    if request and request.cancelled():
-        request = None
-    error = request and request.exception()
-    is_outage = _is_outage(error)  # Any other error may be due to one key alone.
-    values = request.result() if request and not error else []
-    for at, (_, future) in enumerate(reads):
-        if future.cancelled():
+    error = work.exception() if work else None
+    values = work.result() if work and not error else []
+    is_final = len(reads) == 1 or _is_outage(error)  # Any other error may be due to one key.
+    for at, read in enumerate(reads):
+        read.request = None  # The cycle would keep the values until a garbage collection.
+        if read.future.cancelled():
             continue
-        if is_outage:
-            future.set_exception(error)
+        if error and is_final:
+            read.future.set_exception(error)
         else:
-            future.set_result(values[at:at + 1])
+            read.future.set_result(values[at:at + 1])
 
 
 class _Workers:
@@ -1504,12 +1513,14 @@ class AsyncCache:
     A cancelled call begins no further attempt.
     """
 
-    def __init__(self, *nodes: str | Sequence[str], batch_reads: bool = False,
+    def __init__(self, *nodes: str | Sequence[str], batch_reads: bool = True,
                  **settings: Any) -> None:
-        """With `batch_reads`, concurrent `get` calls share a request, which suits small values."""
+        """Concurrent `get` calls share a request, unless `batch_reads` is False."""
         if batch_reads not in (True, False):
             raise ValueError("batch_reads is True or False")
         self.cache, self._batch_reads = Cache(*nodes, **settings), batch_reads
+        self._large_bytes = 0  # Of recent large values. `_send_reads` explains their use.
+        self._lone_reads = 0  # The latest reads in a row that began while no other call ran.
         self._own_workers = _Workers()
 
     async def __aenter__(self: T) -> T:
@@ -1522,8 +1533,16 @@ class AsyncCache:
         self.cache.close()
 
     async def get(self, key: Key) -> bytes | None:
-        values = await self._share(_key_bytes(key)) if self._may_share() else []
-        return values[0] if values else await self._run(lambda: self.cache.get(key))
+        if self._expects_other_reads() and self._may_share():
+            read = self._share(_key_bytes(key))
+            try:
+                if values := await read.future:
+                    return cast("bytes | None", values[0])
+            except BaseException:
+                if read.request:
+                    read.request.drop_read()
+                raise
+        return await self._run(lambda: self.cache.get(key))
 
     async def get_many(self, keys: Iterable[Key]) -> List[bytes | None]:
         return await self._run(lambda: self.cache.get_many(keys))
@@ -1612,39 +1631,67 @@ class AsyncCache:
             return await _run_apart(request)
         return await self._run(request)
 
+    def _expects_other_reads(self) -> bool:
+        """Waiting for others costs a turn of the loop, which a sequential program can save."""
+        workers = self._workers()
+        self._lone_reads = 0 if workers.calls or workers.reads else self._lone_reads + 1
+        return self._lone_reads <= _LONE_READS_MAX
+
     def _may_share(self) -> bool:
         """An override of `get` or `send` must see each call."""
         return (self._batch_reads and getattr(self.cache.get, "__func__", None) is _OWN_GET
                 and getattr(self.cache.send, "__func__", None) is _OWN_SEND)
 
-    def _share(self, key: bytes) -> Awaitable[List[bytes | None]]:
+    def _share(self, key: bytes) -> _Read:
         """A read joins only a request that is not sent yet, so it sees all earlier writes."""
         import asyncio
         loop, reads = asyncio.get_running_loop(), self._workers().reads
         if loop not in reads:
             reads[loop] = []
-            loop.call_soon(lambda: self._send_reads(reads.pop(loop)))
-        future = loop.create_future()
-        reads[loop].append(_Read(key, future))
-        return future
+            loop.call_soon(lambda: self._send_reads(loop, reads.pop(loop)))
+        read = _Read(key, loop.create_future())
+        reads[loop].append(read)
+        return read
 
-    def _send_reads(self, reads: List[_Read]) -> None:
-        import asyncio
-        unsent = collections.deque(read for read in reads if not read.future.cancelled())
-        for keys in _query_parts([read.key for read in unsent]):
-            part = [unsent.popleft() for _ in keys]
-            settle = functools.partial(_settle_reads, part)
-            if len(keys) == 1:
-                settle()
-                continue
-            try:
-                caller = _Caller()
-                request = self._submit(functools.partial(self.cache._get_part, keys), caller)
-            except RuntimeError:  # No thread can start. Raised here, it would reach no caller.
-                settle()
-            else:
-                asyncio.wrap_future(request).add_done_callback(settle)
-                _cancel_with_last_read(request, caller, part)
+    def _send_reads(self, loop: Any, reads: List[_Read]) -> None:
+        """While recent values were large, each key gets its own request, as in cache.mjs.
+
+        Each such request uses up a part of `_large_bytes`, so small values soon share again.
+        """
+        reads = [read for read in reads if not read.future.cancelled()]
+        if len(reads) == 1:  # Its size says nothing about the values that are read together.
+            return self._send_part(loop, reads, self.cache._get_part)
+        cost = min(len(reads) * _SHARED_VALUE_MAX, _LARGE_BYTES_MAX)
+        if self._large_bytes >= cost:
+            self._large_bytes -= cost
+            for read in reads:
+                self._send_part(loop, [read], self._get_and_note_size)
+            return
+        unsent = iter(reads)
+        for keys in _query_parts([read.key for read in reads]):
+            self._send_part(loop, [next(unsent) for _ in keys], self._get_and_note_size)
+
+    def _send_part(self, loop: Any, reads: List[_Read],
+                   get: Callable[[List[bytes]], List[bytes | None]]) -> None:
+        def pass_on(work: concurrent.futures.Future[List[bytes | None]]) -> None:
+            if request.wanted:
+                with contextlib.suppress(RuntimeError):  # The loop is closed.
+                    loop.call_soon_threadsafe(_settle_reads, reads, work)
+
+        request, keys = _ReadRequest(len(reads)), [read.key for read in reads]
+        try:
+            request.work = self._submit(lambda: get(keys), request)
+        except RuntimeError:  # No thread can start. Raised here, it would reach no caller.
+            return _settle_reads(reads)
+        for read in reads:
+            read.request = request
+        request.work.add_done_callback(pass_on)
+
+    def _get_and_note_size(self, keys: List[bytes]) -> List[bytes | None]:
+        values = self.cache._get_part(keys)
+        if (size := sum(map(len, filter(None, values)))) > len(keys) * _SHARED_VALUE_MAX:
+            self._large_bytes = min(self._large_bytes + size, _LARGE_BYTES_MAX)
+        return values
 
     async def _run(self, call: Callable[[], T]) -> T:
         caller = _Caller()

@@ -13,6 +13,10 @@ if [ -z "${cache_memory:-}" ] && cache_node=$(mktemp 2>/dev/null); then
 fi
 cache_node=
 
+# The client name that no write is using: its shell and nodes, when it expires, and its last
+# Idempotency-Key. It is an array, which bash never exports.
+cache_idle_name=()
+
 # send METHOD KEY QUERY [CURL OPTION...] sets the variables status, value, index and applied.
 # The helpers below it read and set its local variables. All times are in milliseconds.
 # A leading underscore keeps a variable from clashing with a read-only one of the script.
@@ -20,7 +24,7 @@ send() {
   local method=$1 key=$2 query=$3 IFS=$' \t\n' token scheme=http order=() tls=() _curlrc=''
   local memory=/dev/fd/${cache_memory:-none} mark='' last='' at node idempotency_key=''
   local _patience _timeout _wait=0 _short _now deadline output code exit_code outcome hopeless
-  local reported='' _pin='' _stdin=''
+  local reported='' _pin='' _stdin='' _is_reused='' _owner="$BASHPID $BASH_SUBSHELL ${nodes:-}"
   shift 3
   status=000 value='' index='' applied=no
   key=${key//'#'/%23} key=${key//'?'/%3F} key=${key// /%20}
@@ -45,10 +49,15 @@ send() {
 
   read -r _now _ </proc/uptime
   deadline=$((10#${_now/./}0 + _patience + _wait))
+  [ "$method" = GET ] || cache_take_name
   while true; do
     hopeless=0
     for node in "${order[@]}"; do
       if [[ $method == GET || -n $idempotency_key ]] || cache_open "$@"; then cache_attempt "$@"; fi
+      if [[ -n $_is_reused && $code$applied == 409no && $output == *'"session_expired"'* ]]; then
+        _is_reused='' idempotency_key=''  # The cluster has forgotten the name.
+        if cache_open "$@"; then cache_attempt "$@"; fi
+      fi
       _short=0
       read -r _now _ </proc/uptime
       if [[ $method != GET && $outcome != no && $applied != yes ]]; then
@@ -66,6 +75,7 @@ send() {
         [ "$method" != GET ] || status=000  # Scripts take a read's 404 for an absent key.
         break 2
       fi
+      [[ ! $code =~ ^(2..|404|410|412)$ ]] || cache_keep_name
       case $code:$exit_code in
         2??:* | 404:* | 410:*) return 0 ;;
         412:*) applied=no && return 0 ;;  # An earlier attempt would have failed alike.
@@ -167,6 +177,21 @@ cache_move_pin() {
   if [[ "&$query&" == *"&pin=false&"* ]]; then _pin=false; fi
   [ -n "$_pin" ] || return 0
   query="&$query" query=${query/&pin=$_pin/} query=${query#&}
+}
+
+# Sets `idempotency_key` to the next one of this shell's name, if there is one. A subshell inherits
+# the variable, but must not use the name: its parent would send the same number again.
+cache_take_name() {
+  local _name
+  _name=("${cache_idle_name[@]:-}") cache_idle_name=()  # In one command, since a trap may write.
+  [[ ${_name[0]} == "$_owner" ]] && ((10#${_now/./}0 < _name[1])) || return 0
+  idempotency_key=${_name[2]%:*}:$((${_name[2]#*:} + 1)) _is_reused=yes
+}
+
+# Leaves the name of an answered write to the next one. The cluster forgets it after an idle hour.
+cache_keep_name() {
+  [ -n "$idempotency_key" ] || return 0
+  cache_idle_name=("$_owner" $((10#${_now/./}0 + 1800000)) "$idempotency_key")
 }
 
 # cache_open [CURL OPTION...] opens a new name with a write whose condition never holds, and sets
@@ -367,7 +392,7 @@ cache_fill_once() {
 eval "$(
   _helpers=$(declare -f cache_read_settings cache_read_durations cache_attempt cache_usage \
     cache_path cache_refused cache_output cache_add_absent cache_release_fill_lock cache_open \
-    cache_move_pin cache_is_pin)
+    cache_move_pin cache_is_pin cache_take_name cache_keep_name)
   for _name in send cache_get cache_set cache_delete cache_incr cache_fill_once; do
     _definition=$(declare -f "$_name")
     printf '%s() {\n%s\n%s\n}\n' "$_name" "$_helpers" "${_definition#*$'\n'}"

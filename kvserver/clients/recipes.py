@@ -6,6 +6,7 @@ import logging
 import os
 import threading
 import time
+import weakref
 from typing import TYPE_CHECKING, Any, Awaitable, Sequence, overload
 
 # A copy of this file finds the others on the search path, also from within a package.
@@ -69,9 +70,7 @@ class NearCache:
 
     def close(self) -> None:
         """Ends the watch. Later reads go to the cluster."""
-        self._is_closed = True
-        if self._stream:
-            self._stream.interrupt()
+        self._end_watch()
         self.cache.close()
 
     def start(self) -> None:
@@ -81,7 +80,11 @@ class NearCache:
         self._is_refused = False  # While the cluster refuses the watch, no value is kept.
         self.values_lock = threading.RLock()  # A signal handler may read during a read.
         self.last_id = ""  # Where the watch resumes.
-        threading.Thread(target=self.watch, args=(self.prefix,), daemon=True).start()
+        # The thread gets a twin with the same attributes, so that it does not keep `self` alive.
+        twin = object.__new__(type(self))
+        twin.__dict__ = self.__dict__
+        weakref.finalize(self, twin._end_watch)
+        threading.Thread(target=twin.watch, args=(self.prefix,), daemon=True).start()
         self.pid = os.getpid()
 
     def get(self, key: Key) -> bytes | None:
@@ -146,6 +149,11 @@ class NearCache:
                 self.forget(event.get("key"))  # An overflow has no key.
             self.last_id = str(event.get("id", self.last_id))
         stream.close()
+
+    def _end_watch(self) -> None:
+        self._is_closed = True
+        if self._stream:
+            self._stream.interrupt()
 
     def _note_refusal(self, error: CacheError) -> None:
         """A gap in the history or a node's failure is no refusal: the next watch will succeed."""
