@@ -1,35 +1,36 @@
 # The store: commands and the replicated map over its engines. Knows no HTTP.
 find_package(OpenSSL REQUIRED)
 add_library(kvserver_store OBJECT
-  kv/command.cpp kv/eviction_order.cpp kv/heap.cpp kv/history.cpp kv/machine.cpp kv/old_rules.cpp
-  kv/records.cpp kv/store.cpp kv/store_choice.cpp)
+  store/command.cpp store/eviction_order.cpp store/heap.cpp store/history.cpp store/machine.cpp
+  store/old_rules.cpp store/records.cpp store/store.cpp store/store_choice.cpp)
 target_include_directories(kvserver_store PUBLIC ${PROJECT_SOURCE_DIR})
 target_link_libraries(kvserver_store PUBLIC raft_util_headers ${CMAKE_DL_LIBS} PRIVATE libraft_flags)
 
 # The server: the cache and HTTP over the store and over libraft's public headers.
 add_library(kvserver_http STATIC EXCLUDE_FROM_ALL
-  app.cpp
-  api/backup.cpp api/batch.cpp api/browser_policy.cpp api/call.cpp api/cluster.cpp api/documents.cpp api/events.cpp
-  api/help.cpp api/json.cpp api/json_text.cpp api/keys.cpp api/lists.cpp api/metrics.cpp api/openapi.cpp
-  api/process_usage.cpp api/refusals.cpp api/request_log.cpp api/routes.cpp api/service.cpp api/target.cpp
-  api/tokens.cpp api/watch.cpp
-  cache/admission.cpp cache/cache.cpp cache/group_backend.cpp cache/housekeeper.cpp cache/job.cpp cache/proposals.cpp
-  cache/read_marks.cpp cache/reads.cpp cache/scheduler.cpp cache/watchers.cpp cache/writes.cpp
-  http/client.cpp http/client_socket.cpp http/http_server.cpp http/io_loop.cpp http/pipeline.cpp http/problem.cpp
-  http/request_reader.cpp http/response.cpp http/session.cpp http/silence.cpp http/tls.cpp http/tls_filter.cpp
+  api/backup.cpp api/batch.cpp api/browser_policy.cpp api/call.cpp api/cluster.cpp api/documents.cpp
+  api/events.cpp api/help.cpp api/json.cpp api/json_text.cpp api/keys.cpp api/lists.cpp
+  api/metrics.cpp api/openapi.cpp api/process_usage.cpp api/refusals.cpp api/request_log.cpp
+  api/routes.cpp api/service.cpp api/target.cpp api/tokens.cpp api/ui/dashboard.cpp api/watch.cpp
+  cache/admission.cpp cache/cache.cpp cache/group_backend.cpp cache/housekeeper.cpp cache/job.cpp
+  cache/proposals.cpp cache/read_marks.cpp cache/reads.cpp cache/scheduler.cpp cache/watchers.cpp
+  cache/writes.cpp
+  http/client.cpp http/client_socket.cpp http/http_server.cpp http/io_loop.cpp http/pipeline.cpp
+  http/problem.cpp http/request_reader.cpp http/response.cpp http/session.cpp http/silence.cpp
+  http/tls.cpp http/tls_filter.cpp
   input/base64.cpp input/characters.cpp input/lines.cpp input/paths.cpp input/values.cpp
   legacy/converter.cpp
-  process/bench.cpp process/caretaker.cpp process/cores.cpp process/data_folder.cpp process/find_cluster.cpp process/offline.cpp process/options.cpp
-  process/joining.cpp process/next_start.cpp process/replacing.cpp process/shutdown.cpp process/system.cpp
-  process/authority.cpp process/certificates.cpp process/file_watch.cpp process/host_names.cpp process/secrets.cpp
-  process/identity_watch.cpp process/settings.cpp process/usage.cpp
-  ui/dashboard.cpp)
+  config/exit_code.cpp config/options.cpp config/settings.cpp config/usage.cpp
+  daemon/app.cpp daemon/caretaker.cpp daemon/cores.cpp daemon/data_folder.cpp daemon/file_watch.cpp
+  daemon/find_cluster.cpp daemon/host_names.cpp daemon/joining.cpp daemon/next_start.cpp
+  daemon/replacing.cpp daemon/secrets.cpp daemon/shutdown.cpp daemon/system.cpp
+  commands/authority.cpp commands/bench.cpp commands/certificates.cpp commands/offline.cpp)
 target_compile_definitions(kvserver_http PRIVATE KVSERVER_VERSION="${PROJECT_VERSION}")
 target_link_libraries(kvserver_http
   PUBLIC kvserver_store Boost::headers Boost::program_options OpenSSL::SSL
   PRIVATE libraft_flags)
 
-include(${CMAKE_CURRENT_SOURCE_DIR}/ui/embed.cmake)
+include(${CMAKE_CURRENT_SOURCE_DIR}/api/ui/embed.cmake)
 
 libraft_precompile(kvserver_store)
 libraft_compile_quickly(kvserver_http)
@@ -40,10 +41,10 @@ foreach(target kvserver_store kvserver_http)
   get_target_property(sources ${target} SOURCES)
   list(REMOVE_ITEM sources api/json.cpp)
   foreach(source ${sources})
-    set(group process)
-    if(source MATCHES "^(api|cache|input|ui)/")
+    set(group daemon)
+    if(source MATCHES "^(api|cache|input)/")
       set(group api)
-    elseif(source MATCHES "^(kv|http)/")
+    elseif(source MATCHES "^(store|http)/")
       set(group ${CMAKE_MATCH_1})
     endif()
     set_source_files_properties(${source} PROPERTIES UNITY_GROUP ${group})

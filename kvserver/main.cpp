@@ -2,16 +2,17 @@
 #include <algorithm>
 #include <cstdio>
 #include <string>
+#include <system_error>
 #include <variant>
 #include <vector>
 
-#include "kvserver/app.hpp"
-#include "kvserver/process/commands.hpp"
-#include "kvserver/process/exit_code.hpp"
-#include "kvserver/process/options.hpp"
-#include "kvserver/process/usage.hpp"
+#include "kvserver/commands/commands.hpp"
+#include "kvserver/config/exit_code.hpp"
+#include "kvserver/config/options.hpp"
+#include "kvserver/config/usage.hpp"
+#include "kvserver/daemon/app.hpp"
 
-int main(int count, char** words) {
+int main(int count, char** words) try {
   std::vector<std::string> arguments(words + (count > 0 ? 1 : 0), words + count);
   // `help COMMAND` is `COMMAND --help`, and `version` is `--version`.
   if (!arguments.empty() && (arguments.front() == "help" || arguments.front() == "version")) {
@@ -54,4 +55,14 @@ int main(int count, char** words) {
     return early->code;
   }
   return kv::run(std::get<kv::Configuration>(parsed), launch);
+} catch (const raft::Failure& failure) {
+  std::fprintf(stderr, "kvserver: %s\n", failure.what());
+  return kv::exit_code_of(failure.code());
+} catch (const std::system_error& error) {
+  const bool is_thread = error.code() == std::errc::resource_unavailable_try_again;
+  std::fprintf(stderr, "kvserver: %s\n",
+               is_thread ? "cannot start a thread: the limit of threads or of memory is too low "
+                           "(ulimit -u, TasksMax)"
+                         : error.what());
+  return kv::exit_code::failure;
 }

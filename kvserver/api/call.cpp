@@ -118,7 +118,7 @@ void check_write(const Request& request, const Route& route) {
 }  // namespace
 
 std::optional<raft::Duration> parse_ttl(std::string_view text) {
-  const auto ttl = input::duration(text);
+  const auto ttl = raft::parse_duration(text);
   if (!ttl || *ttl > ttl_max) return std::nullopt;
   return ttl;
 }
@@ -197,7 +197,7 @@ raft::Duration Call::duration(std::string_view name, raft::Duration fallback,
                               raft::Duration least) const {
   const std::string* value = text(name);
   if (value == nullptr) return fallback;
-  const auto duration = input::duration(*value);
+  const auto duration = raft::parse_duration(*value);
   if (duration && *duration >= least && *duration <= limits.timeout_max) return *duration;
   throw bad_request(std::string(name) + " is a duration up to " +
                     raft::format_duration(limits.timeout_max) + ", for example " +

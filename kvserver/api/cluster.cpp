@@ -4,7 +4,6 @@
 #include <boost/asio/steady_timer.hpp>
 #include <boost/json/array.hpp>
 
-#include <libraft/detail/phrases.hpp>
 #include <libraft/settings.hpp>
 #include "kvserver/api/documents.hpp"
 #include "kvserver/api/handlers.hpp"
@@ -129,8 +128,7 @@ raft::MembershipChange change_to(const std::vector<raft::Member>& wanted,
 }
 
 // Why a newcomer must not get its vote yet. Empty once it has reached `index`.
-std::string why_unready(const raft::Status& status, const raft::MemberVersion& member,
-                        Index index) {
+std::string why_unready(const raft::Status& status, const raft::MemberStatus& member, Index index) {
   const auto& health = member.health;
   if (!health) return "has not reported its progress to node " + raft::to_string(status.id);
   if (health->is_short) return "is short of disk space";
@@ -146,7 +144,7 @@ asio::awaitable<void> wait_for_newcomers(Cache& cache, Access& access,
   for (;;) {
     const raft::Status status = cache.backend().status();
     std::string reasons;
-    for (const raft::MemberVersion& member : status.member_versions) {
+    for (const raft::MemberStatus& member : status.members) {
       if (std::ranges::count(newcomers, member.id) == 0) continue;
       const std::string why = why_unready(status, member, committed);
       if (!why.empty()) reasons += "node " + raft::to_string(member.id) + " " + why + "; ";
@@ -161,13 +159,12 @@ asio::awaitable<void> wait_for_newcomers(Cache& cache, Access& access,
 
 // No operator can have looked at the data that such a member will have later.
 void refuse_without_data(const Facts& facts, raft::NodeId id) {
-  for (const raft::MemberVersion& member : facts.status.member_versions) {
-    if (member.id != id) continue;
-    const std::string state(health_of(facts, member));
-    if (state != "silent" && state != "healing" && state != "restoring") return;
-    throw Problem{ProblemCode::conflict, "node " + raft::to_string(id) + " is " + state +
-                                             "; only a member that serves can be trusted"};
-  }
+  using enum raft::MemberState;
+  const raft::MemberState state = facts.status.member(id).state;
+  if (state != silent && state != healing && state != restoring) return;
+  throw Problem{ProblemCode::conflict, "node " + raft::to_string(id) + " is " +
+                                           raft::to_string(state) +
+                                           "; only a member that serves can be trusted"};
 }
 
 }  // namespace
@@ -262,7 +259,7 @@ Answer remove_member(Service& service, Call& call) {
   auto removed = co_await change_members(service, call, removal);
   // libraft waits for a restore only until its default deadline, but the timeout may be longer.
   while (!removed && call.access.time_left() > std::chrono::seconds(1) &&
-         removed.error().detail.find(raft::detail::phrase::is_restoring) != std::string::npos) {
+         removed.error().cause == raft::Cause::member_restoring) {
     removed = co_await change_members(service, call, removal);
   }
   // Unless it is the last voter, libraft refuses this only for want of a majority afterwards.

@@ -9,9 +9,8 @@
 #include <optional>
 #include <vector>
 
-#include <libraft/detail/phrases.hpp>
 #include "kvserver/api/help.hpp"
-#include "kvserver/kv/command.hpp"
+#include "kvserver/store/command.hpp"
 
 namespace kv {
 namespace {
@@ -30,28 +29,21 @@ const raft::Member* find_member(const raft::Status& status, raft::NodeId id) {
   return status.membership.membership->find(id);
 }
 
-const raft::PeerStatus* find_peer(const raft::Status& status, raft::NodeId id) {
-  for (const raft::PeerStatus& peer : status.peers) {
-    if (peer.id == id) return &peer;
-  }
-  return nullptr;
-}
-
 Response document(const json::object& body) {
   return json_response(200, json::serialize(body) + "\n");
 }
 
-void add_progress(json::object& object, const raft::PeerStatus& peer, raft::Index last) {
-  object["answered"] = has_answered(peer);
+void add_progress(json::object& object, const raft::Replication& peer, raft::Index last) {
+  object["answered"] = peer.has_answered();
   object["match"] = peer.match.value;
   object["lag"] = raft::distance(peer.match, last);
   object["last_contact_ms"] = milliseconds(peer.since_contact);
   if (peer.snapshot_failed) object["snapshot_failed"] = true;
 }
 
-json::object peer_object(const raft::PeerStatus& peer, raft::Index last) {
+json::object peer_object(raft::NodeId id, const raft::Replication& peer, raft::Index last) {
   json::object object;
-  object["id"] = peer.id.value;
+  object["id"] = id.value;
   add_progress(object, peer, last);
   object["round_trip_us"] = microseconds(peer.round_trip);
   if (peer.receiving_snapshot) {
@@ -75,10 +67,8 @@ json::array connections(const raft::TransportStatus& transport) {
   return array;
 }
 
-void add_health(json::object& object, const Facts& facts, const raft::MemberVersion& member) {
-  if (const std::string_view state = health_of(facts, member); !state.empty()) {
-    object["health"] = state;
-  }
+void add_health(json::object& object, const raft::MemberStatus& member) {
+  if (member.state != raft::MemberState::unknown) object["health"] = raft::to_string(member.state);
   if (!member.health) return;
   object["applied"] = member.health->applied.value;
   object["sync_us"] = microseconds(member.health->sync_time);
@@ -93,15 +83,14 @@ json::object member_object(const Facts& facts, const raft::Member& member) {
   object["http"] = member.attributes;
   object["role"] = member.id == status.leader ? "leader" : to_string(member.role);
   object["instance"] = raft::to_string(member.instance);
-  for (const raft::MemberVersion& known : status.member_versions) {
-    if (known.id != member.id) continue;
-    add_health(object, facts, known);
-    if (!known.newest || !known.accepted) continue;
+  const raft::MemberStatus known = status.member(member.id);
+  add_health(object, known);
+  if (known.newest && known.accepted) {
     object["max_version"] = known.newest->machine;
     if (known.accepted != known.newest) object["hold_version"] = known.accepted->machine;
   }
-  if (const raft::PeerStatus* peer = find_peer(status, member.id)) {
-    add_progress(object, *peer, status.last_index);
+  if (known.replication) {
+    add_progress(object, *known.replication, status.last_index);
   } else if (member.id == status.id && status.role == raft::RoleNow::leader) {
     add_progress(object, {.match = status.last_index}, status.last_index);
   }
@@ -138,7 +127,7 @@ json::object comparison_object(const raft::StateComparison& comparison) {
 }
 
 bool is_heard(const Facts& facts, raft::NodeId id) {
-  return raft::detail::is_heard(facts.status, facts.transport, id);
+  return facts.status.member(id).state != raft::MemberState::silent;
 }
 
 // libraft counts open connections, which a process that hangs still has.
@@ -172,15 +161,9 @@ std::string_view storage_state(const raft::Status& status) {
   return status.shortage ? "storage_full" : "ok";
 }
 
-// What a healing does or waits for. libraft puts the cause before that, which stays in the log, as
-// do the names of files.
-std::string healing_step(const raft::Error& damage) {
-  const std::string& detail = damage.detail;
-  const auto find = [&](const char* step) { return detail.find(std::string("; ") + step); };
-  const std::size_t begin =
-      std::min(find(raft::detail::phrase::waiting_for), find(raft::detail::phrase::restoring));
-  if (begin == detail.npos) return "see its log";
-  std::string step = detail.substr(begin + 2);
+// What a healing does or waits for. Its cause stays in the log, as do the names of files.
+std::string healing_step(const raft::Status& status) {
+  std::string step = status.healing_step;
   for (std::size_t slash = step.find('/'); slash != step.npos; slash = step.find('/')) {
     const std::size_t first = step.rfind(' ', slash) + 1;
     step.replace(first, step.find_first_of(" :;", slash) - first, "a file");
@@ -192,7 +175,7 @@ std::string healing_step(const raft::Error& damage) {
 // joint membership. A silent voter counts as having space, since it may only be restarting.
 bool is_cluster_full(const Facts& facts) {
   const auto has_space = [&](raft::NodeId id) {
-    const std::optional<raft::MemberHealth> health = facts.status.health_of(id);
+    const std::optional<raft::MemberHealth> health = facts.status.member(id).health;
     return !health || !health->is_short || !is_heard(facts, id);
   };
   const auto lacks_majority = [&](const std::vector<raft::NodeId>& voters) {
@@ -205,7 +188,7 @@ bool is_cluster_full(const Facts& facts) {
 std::string storage_failure(const Facts& facts, bool allows_full) {
   const raft::Status& status = facts.status;
   const std::string state(storage_state(status));
-  if (state == "healing") return state + ": " + healing_step(*status.damage);
+  if (state == "healing") return state + ": " + healing_step(status);
   // No other node could take the writes, and clients must still be able to read and delete.
   if (allows_full && !status.failure && is_cluster_full(facts)) return "";
   return state == "ok" ? "" : state;
@@ -266,7 +249,14 @@ Response status_document(const Facts& facts, const HttpCounters& http) {
   if (status.leader) body["leader_ms"] = milliseconds(status.leader_for);
   if (status.leader) body["elected_in_ms"] = milliseconds(status.elected_in);
   body["voters_reached"] = voters_reached(facts);
-  body["silent"] = ids(silent_members(status));
+  json::array silent;
+  json::array peers;
+  for (const raft::MemberStatus& member : status.members) {
+    if (member.state == raft::MemberState::silent) silent.push_back(member.id.value);
+    if (member.replication)
+      peers.push_back(peer_object(member.id, *member.replication, status.last_index));
+  }
+  body["silent"] = std::move(silent);
   body["voters_needed"] = status.voters_needed;
   body["commit"] = status.commit.value;
   body["applied"] = status.applied.value;
@@ -283,8 +273,6 @@ Response status_document(const Facts& facts, const HttpCounters& http) {
   body["pinned_keys"] = facts.state.pins.keys;
   body["pinned_bytes"] = facts.state.pins.bytes;
   if (const auto bytes = facts.state.unevictable_bytes()) body["unevictable_bytes"] = *bytes;
-  json::array peers;
-  for (const auto& peer : status.peers) peers.push_back(peer_object(peer, status.last_index));
   body["peers"] = std::move(peers);
   body["connections"] = connections(facts.transport);
   if (status.receiving_bytes_total != 0) {
@@ -293,7 +281,7 @@ Response status_document(const Facts& facts, const HttpCounters& http) {
   }
   body["storage"] = storage_state(status);
   if (status.comparison) body["comparison"] = comparison_object(*status.comparison);
-  if (status.damage) body["healing"] = healing_step(*status.damage);
+  if (status.damage) body["healing"] = healing_step(status);
   body["snapshot_failing"] = status.snapshot_failure.has_value();
   body["disk"] = disk_object(facts);
   body["files_unusable"] = http.has_unusable_files;

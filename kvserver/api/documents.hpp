@@ -31,13 +31,6 @@ Response ready_document(const Facts& facts, bool allows_full = false);
 /// `/healthz`: both.
 Response health_document(const Facts& facts);
 
-using raft::detail::has_answered;
-using raft::detail::why_no_leader;
-
-inline std::string_view health_of(const Facts& facts, const raft::MemberVersion& member) {
-  return raft::detail::health_state(facts.status, facts.transport, member);
-}
-
 /// "voter", "learner", "leaving".
 std::string_view to_string(raft::Role role);
 

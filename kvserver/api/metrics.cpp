@@ -3,17 +3,17 @@
 #include <chrono>
 #include <string_view>
 
-#include <libraft/detail/metrics_page.hpp>
 #include <libraft/metrics.hpp>
+#include <libraft/metrics_page.hpp>
 #include "kvserver/api/process_usage.hpp"
-#include "kvserver/kv/command.hpp"
+#include "kvserver/store/command.hpp"
 
 namespace kv {
 namespace {
 
-using Page = raft::detail::MetricsPage;
-using raft::detail::label;
-using raft::detail::peer_label;
+using raft::metrics::label;
+using raft::metrics::Page;
+using raft::metrics::peer_label;
 
 void versions(Page& page, const raft::Status& status) {
   page.gauge("kv_cluster_version", "The current cluster version.", status.version.machine);
@@ -21,7 +21,7 @@ void versions(Page& page, const raft::Status& status) {
              machine_version);
   page.family("kv_member_max_version", "gauge",
               "The newest cluster version that each connected member can run.");
-  for (const raft::MemberVersion& member : status.member_versions) {
+  for (const raft::MemberStatus& member : status.members) {
     if (member.newest) page.sample(std::uint64_t{member.newest->machine}, peer_label(member.id));
   }
 }

@@ -3,7 +3,6 @@
 
 #include <boost/asio/any_io_executor.hpp>
 #include <boost/asio/awaitable.hpp>
-#include <boost/asio/thread_pool.hpp>
 #include <cstdint>
 #include <functional>
 #include <optional>
@@ -11,7 +10,8 @@
 
 #include <libraft/node.hpp>
 #include "kvserver/cache/refusal.hpp"
-#include "kvserver/kv/store.hpp"
+#include "kvserver/cache/thread_pool.hpp"
+#include "kvserver/store/store.hpp"
 
 namespace kv {
 
@@ -45,7 +45,7 @@ class Backend {
   virtual boost::asio::any_io_executor executor() const = 0;
   /// Returns the thread pool for small disk reads. Running them there avoids delaying Raft messages
   /// and client writes.
-  virtual boost::asio::thread_pool& readers() = 0;
+  virtual ThreadPool& readers() = 0;
 
   /// Returns this node's view of the cluster, which may be a few milliseconds old. It is called for
   /// every reply, so it must be cheap.

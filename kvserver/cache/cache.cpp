@@ -21,10 +21,7 @@ Cache::Cache(Backend& backend, const CacheLimits& limits)
       watchers_(backend.executor(), store_.changes()),
       scheduler_(std::make_shared<Scheduler>(backend.executor(), limits.reply_bytes_max)) {}
 
-Cache::~Cache() {
-  backend_.readers().stop();
-  backend_.readers().join();
-}
+Cache::~Cache() { backend_.readers().shut_down(); }
 
 Cache::Awaitable<raft::LoggedMembership> Cache::members(Access& access) {
   co_await backend_.read(raft::ReadLevel::linearizable, access.time_left(), {});

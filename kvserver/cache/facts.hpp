@@ -4,9 +4,8 @@
 #include <cstdint>
 #include <optional>
 
-#include <libraft/detail/diagnosis.hpp>
 #include <libraft/status.hpp>
-#include "kvserver/kv/records.hpp"
+#include "kvserver/store/records.hpp"
 
 namespace kv {
 
@@ -34,7 +33,5 @@ struct Facts {
   /// Whether writes that add data are refused because of the data size limit (--max-data).
   bool is_full() const { return state.full != 0 || lacks_room; }
 };
-
-using raft::detail::silent_members;
 
 }  // namespace kv

@@ -21,7 +21,7 @@ class GroupBackend final : public Backend {
   void attach(raft::Group& group) { group_ = &group; }
 
   boost::asio::any_io_executor executor() const override { return executor_; }
-  boost::asio::thread_pool& readers() override { return readers_; }
+  ThreadPool& readers() override { return readers_; }
   Position position() const override;
   std::string client_address(raft::NodeId id) const override;
   Store& store() override { return store_; }
@@ -64,7 +64,7 @@ class GroupBackend final : public Backend {
   // The queued reads, oldest first. One task is posted to `readers_` for each.
   std::deque<std::shared_ptr<Pending>> looks_;
   bool takes_newest_ = false;
-  boost::asio::thread_pool readers_{2};
+  ThreadPool readers_{2};
   // The cached result of position(), which supplies headers for each reply. Computing it each time
   // would copy a raft::Status of several kilobytes.
   mutable Position position_;

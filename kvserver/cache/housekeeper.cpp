@@ -17,8 +17,8 @@
 #include <vector>
 
 #include <libraft/settings.hpp>
-#include "kvserver/kv/heap.hpp"
-#include "kvserver/kv/machine.hpp"
+#include "kvserver/store/heap.hpp"
+#include "kvserver/store/machine.hpp"
 
 namespace kv {
 namespace {
@@ -242,15 +242,14 @@ void Housekeeper::warn_of_excess(const State& state) const {
 // Each pause lasts between `marks_interval` and `pause_max`.
 asio::awaitable<void> Housekeeper::propose_marks() {
   ReadMarks& marks = cache_.read_marks();
-  raft::ProposeOptions options(proposal_deadline);
-  options.machine_version = version_of({{Kind::mark_read}});
+  const raft::ProposeOptions options(proposal_deadline);
   std::vector<Bytes> commands;
   raft::Duration pause = marks_interval;
   for (;;) {
     co_await rest(std::exchange(pause, marks_interval));
     if (has_stopped_) co_return;
     if (!backend_.store().state().is_near_limit() ||
-        backend_.status().version.machine < options.machine_version) {
+        backend_.status().version.machine < traits_of(Kind::mark_read).since) {
       if (marks.is_full()) marks.take();  // Discard the recorded reads to make room for new ones.
       commands.clear();
       continue;
@@ -274,7 +273,7 @@ asio::awaitable<void> Housekeeper::reclaim_space() {
     if (backend_.store().is_compacting()) dead_space_.note_rewrite();
     dead_space_.note_peak(backend_.store().take_peak_bytes());
     const std::uint64_t bytes = backend_.store().state().bytes;
-    const auto health = backend_.status().health_of(backend_.position().self);
+    const auto health = backend_.status().member(backend_.position().self).health;
     const raft::Duration sync_time = health ? health->sync_time : raft::Duration{0};
     if (dead_space_.look(bytes, needs_space(bytes), sync_time)) co_await backend_.rewrite_files();
   }

@@ -23,7 +23,7 @@ Backend::Task<raft::Applied> Cache::submit(Access& access, Bytes command, const 
   // value through another node, which this write would overwrite.
   if (access.is_late()) throw Refusal({raft::Errc::timed_out}, {.deadline_passed = true});
   raft::ProposeOptions options(access.session, access.time_left());
-  options.machine_version = shape.version;
+  options.machine_version = writable_version;
   options.frees_space = shape.frees_space;
   if (WriteOrder* const order = access.order) {
     ++order->proposed;

@@ -49,8 +49,29 @@ constexpr std::size_t guessed_bytes = std::size_t{1} << 20;
 constexpr Index any_change[] = {Index{0}};
 
 // A listing with a delimiter groups keys into folders: "a/x" and "a/y" appear once, as "a/". A page
-// ends after skipping this many keys inside folders. The next page starts after the current folder.
+// ends after visiting this many keys inside folders. The next page starts after the current folder.
 constexpr std::size_t folded_max = 10'000;
+
+// Decides when a listing jumps over the rest of a folder. It first visits keys for about as long as
+// a jump would take, so that small folders cost no search.
+class FolderJump {
+ public:
+  explicit FolderJump(bool is_on_disk) : is_on_disk_(is_on_disk) {}
+
+  // Call this for each key that is not in the folder of the previous key.
+  void reset() { keys_ = bytes_ = 0; }
+  // Counts a further key of the same folder.
+  void count(const ItemView& item) {
+    ++keys_;
+    bytes_ += item.value.size();
+  }
+  bool is_due() const { return is_on_disk_ ? keys_ >= 64 || bytes_ >= (32U << 10) : keys_ >= 16; }
+
+ private:
+  const bool is_on_disk_;
+  std::size_t keys_ = 0;
+  std::size_t bytes_ = 0;
+};
 
 // Returns the key's folder: the key up to and including the first `delimiter` after `prefix`. For
 // example, "a/b/c" with prefix "a/" is in folder "a/b/". Returns an empty view if there is none.
@@ -114,6 +135,7 @@ raft::Result<PageCost> fill(const Store& store, const Range& range, std::size_t 
   std::size_t bytes = 0;
   std::size_t folded = 0;
   PageCost cost;
+  FolderJump jump(store.machine().may_block());
   const bool reads_values = listing.shown == Listing::Shown::items || store.machine().may_block();
   const auto add = [&](std::size_t more) {
     bytes += more;
@@ -132,7 +154,11 @@ raft::Result<PageCost> fill(const Store& store, const Range& range, std::size_t 
       return false;
     }
     cost.work += listed_bytes + key.size() + (reads_values ? item.value.size() : 0);
-    if (is_folded) return !cost.exceeds(allowed);
+    if (is_folded) {
+      jump.count(item);
+      return !jump.is_due() && !cost.exceeds(allowed);
+    }
+    jump.reset();
     last = key;
     if (!folder.empty()) return add(listing.folders.emplace_back(folder).size());
     ++listing.count;
@@ -150,8 +176,15 @@ raft::Result<PageCost> fill(const Store& store, const Range& range, std::size_t 
     listing.items.emplace_back(copy(item));
     return true;
   };
+  Bytes folder_end;
+  const auto skip_folder = [&]() -> std::optional<BytesView> {
+    if (!jump.is_due() || cost.exceeds(allowed)) return std::nullopt;
+    jump.reset();
+    return beyond_folder({range.prefix, last, range.descending}, delimiter, folder_end).after;
+  };
   const std::size_t expired_max = std::min(allowed.work / listed_bytes, passed_over_max);
-  auto resume_after = store.scan(beyond_folder(range, delimiter, bound), visit, expired_max);
+  auto resume_after =
+      store.scan(beyond_folder(range, delimiter, bound), visit, expired_max, skip_folder);
   if (!resume_after) return resume_after.error();
   if (!*resume_after) return cost;
   if (expired_max < passed_over_max) return PageCost{allowed.work + 1, cost.held};

@@ -8,13 +8,14 @@
 #include <boost/asio/any_io_executor.hpp>
 #include <boost/asio/awaitable.hpp>
 #include <boost/asio/steady_timer.hpp>
-#include <boost/asio/thread_pool.hpp>
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
 #include <deque>
 #include <list>
 #include <memory>
+
+#include "kvserver/cache/thread_pool.hpp"
 
 namespace kv {
 
@@ -135,7 +136,7 @@ class Scheduler : public std::enable_shared_from_this<Scheduler> {
 
   // Three threads, so that one remains free when two maximum-size scans run. The limit on
   // reservations allows no third scan of that size.
-  boost::asio::thread_pool workers_{3};
+  ThreadPool workers_{3};
 };
 
 }  // namespace kv

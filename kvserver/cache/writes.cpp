@@ -117,8 +117,8 @@ bool Cache::has_pins() const {
 Cache::Awaitable<Replies> Cache::write(Access& access, const Command& command,
                                        std::span<const Index> any_of) {
   Shape shape;
-  shape.version = std::max(version_of(command), writable_version);
-  if (shape.version >= pins_version && std::ranges::none_of(command, needs_pins) && !has_pins()) {
+  shape.has_options = has_options(command);
+  if (shape.has_options && std::ranges::none_of(command, needs_pins) && !has_pins()) {
     return write(access, without_pins(command), any_of);
   }
   shape.operations = command.size();
@@ -146,7 +146,7 @@ Cache::Awaitable<Replies> Cache::propose(Access& access, Bytes command, Shape sh
   count_answer(access);
   if (!applied) {
     Refusal refusal(applied.error(), {true, access.is_late()});
-    if (applied.code() == raft::Errc::version_too_old && shape.version >= pins_version) {
+    if (applied.code() == raft::Errc::version_too_old && shape.has_options) {
       refusal.detail = "; ttl=keep and a pin for more than a minute need cluster version 5";
     }
     throw std::move(refusal);

@@ -1,5 +1,5 @@
+#include "kvserver/commands/commands.hpp"
 #include "kvserver/input/values.hpp"
-#include "kvserver/process/commands.hpp"
 
 #include <algorithm>
 #include <array>
@@ -17,12 +17,12 @@
 #include <iostream>
 #include <random>
 
-#include <libraft/detail/secrets.hpp>
+#include <libraft/settings.hpp>
 #include "kvserver/api/tokens.hpp"
+#include "kvserver/config/exit_code.hpp"
+#include "kvserver/config/usage.hpp"
+#include "kvserver/daemon/system.hpp"
 #include "kvserver/http/client.hpp"
-#include "kvserver/process/exit_code.hpp"
-#include "kvserver/process/system.hpp"
-#include "kvserver/process/usage.hpp"
 
 namespace kv {
 namespace {
@@ -298,7 +298,7 @@ po::options_description describe(Load& load) {
 }
 
 int give_up(int code, const std::string& text) {
-  std::cerr << "kvserver bench: " << raft::detail::without_secrets(text) << '\n';
+  std::cerr << "kvserver bench: " << raft::without_secrets(text) << '\n';
   return code;
 }
 
@@ -341,6 +341,7 @@ int run_bench(const std::vector<std::string>& arguments) {
     auto read = read_client_tls(load.authority);
     if (!read) return give_up(exit_code::usage, read.error().detail);
     tls = *std::move(read);
+    for (const std::string& line : tls.warnings) std::cerr << "kvserver bench: " << line << '\n';
   }
   if (!load.token_file.empty()) {
     auto read = read_token(load.token_file, Right::write);

@@ -1,5 +1,5 @@
 // `kvserver certificates`: creates and renews a cluster's TLS files, and creates its token file.
-#include "kvserver/process/commands.hpp"
+#include "kvserver/commands/commands.hpp"
 
 #include <fcntl.h>
 #include <sys/stat.h>
@@ -20,13 +20,14 @@
 
 #include <libraft/node.hpp>
 #include <libraft/settings.hpp>
+#include <libraft/tls.hpp>
 #include "kvserver/api/target.hpp"
+#include "kvserver/commands/authority.hpp"
+#include "kvserver/config/exit_code.hpp"
+#include "kvserver/config/usage.hpp"
 #include "kvserver/http/tls.hpp"
 #include "kvserver/input/lines.hpp"
 #include "kvserver/input/values.hpp"
-#include "kvserver/process/authority.hpp"
-#include "kvserver/process/exit_code.hpp"
-#include "kvserver/process/usage.hpp"
 
 namespace kv {
 namespace {
@@ -242,8 +243,7 @@ std::string purpose_of(const NodeOrder& node, const std::string& certificate) {
 
 // Warns if a CA in the chain expires before the certificate, which is unusable from then on.
 void warn_of_earlier_end(const raft::TlsFiles& files) {
-  const auto tls = read_server_tls(files.certificate, files.key, files.authority);
-  const CertificateExpiry first = first_expiry(tls ? *tls : nullptr);
+  const CertificateExpiry first = first_expiry(raft::read_tls(files).value());
   if (!first.is_of_authority) return;
   const auto days = (static_cast<std::time_t>(first.time) - std::time(nullptr)) / 86400;
   std::cerr << "warning: " << files.certificate << " is usable for only " << days << " days, until "
@@ -267,6 +267,16 @@ void create_durably(const fs::path& folder) {
   sync_names_in(folder.parent_path());
 }
 
+Authority load_authority(const fs::path& certificate, const fs::path& key) try {
+  return Authority({load_text(certificate), load_text(key)});
+} catch (const std::runtime_error& error) {
+  // libraft names the cause, if it lies in how a file was saved.
+  const auto read = raft::read_tls({"", key, certificate});
+  if (!read) throw std::runtime_error(read.error().detail);
+  if (!read->warnings.empty()) throw std::runtime_error(error.what() + ("; " + read->warnings[0]));
+  throw;
+}
+
 void make_files(const Order& order) {
   ::umask(S_IRWXG | S_IRWXO);
   const fs::path folder = order.folder;
@@ -282,7 +292,7 @@ void make_files(const Order& order) {
     Draft(ca_key, made.key).publish("the key of the new CA; keep it off the nodes");
     Draft(ca_certificate, made.certificate).publish("the CA, for --tls-ca and for clients");
   }
-  const Authority authority({load_text(ca_certificate), load_text(ca_key)});
+  const Authority authority = load_authority(ca_certificate, ca_key);
   for (const auto& [id, node] : order.nodes) {
     const KeyPair made = authority.issue("node " + std::to_string(id), node.hosts, node.days);
     const Draft certificate(order.file(id, ".pem"), made.certificate);

@@ -1,4 +1,4 @@
-#include "kvserver/process/commands.hpp"
+#include "kvserver/commands/commands.hpp"
 
 #include <sys/stat.h>
 #include <unistd.h>
@@ -9,37 +9,17 @@
 #include <iostream>
 #include <system_error>
 
-#include <libraft/detail/secrets.hpp>
 #include <libraft/offline.hpp>
-#include "kvserver/kv/command.hpp"
-#include "kvserver/kv/store.hpp"
-#include "kvserver/kv/store_choice.hpp"
+#include <libraft/settings.hpp>
+#include "kvserver/config/exit_code.hpp"
+#include "kvserver/config/usage.hpp"
+#include "kvserver/daemon/data_folder.hpp"
 #include "kvserver/legacy/converter.hpp"
-#include "kvserver/process/data_folder.hpp"
-#include "kvserver/process/exit_code.hpp"
-#include "kvserver/process/usage.hpp"
+#include "kvserver/store/command.hpp"
+#include "kvserver/store/store.hpp"
+#include "kvserver/store/store_choice.hpp"
 
 namespace kv {
-
-int exit_code_of(raft::Errc code) {
-  switch (code) {
-    case raft::Errc::conflict:  // With the cluster that it is to join.
-    case raft::Errc::id_taken:
-    case raft::Errc::removed:
-      return exit_code::identity;
-    case raft::Errc::timed_out:
-      return exit_code::unreachable;
-    case raft::Errc::data_missing:
-      return exit_code::data_missing;
-    case raft::Errc::newer_format:
-      return exit_code::newer_format;
-    case raft::Errc::corrupt:
-    case raft::Errc::storage_failed:
-      return exit_code::storage;
-    default:
-      return exit_code::failure;
-  }
-}
 
 namespace {
 
@@ -115,14 +95,6 @@ int inspect_backup(const std::string& file) {
   return exit_code::success;
 }
 
-// The lost nodes may have given out indexes after this node's last one.
-Result<Index> skip_indexes(const std::string& data, raft::MachineKind machine) {
-  const bool is_on_disk = machine == raft::MachineKind::is_durable;
-  const auto store = is_on_disk ? Store::on_disk(data + "/kv") : Store::in_memory();
-  if (!store) return store.error();
-  return raft::skip_indexes(data, (*store)->machine());
-}
-
 bool confirm() {
   if (::isatty(STDIN_FILENO) == 0) return false;
   std::cout << "Type yes to go on: " << std::flush;
@@ -173,13 +145,14 @@ std::optional<int> run_offline(const std::vector<std::string>& arguments) {
                                                             : raft::MachineKind::is_volatile;
   auto found = raft::inspect(data, machine);
   if (!found && !std::filesystem::exists(data, ignored)) {
-    return fail({found.code(), raft::detail::without_secrets(found.error().detail)});
+    return fail({found.code(), raft::without_secrets(found.error().detail)});
   }
   if (!found) return fail(found.error());
   // A store of the first release is read when it is converted.
   const bool has_store = machine == raft::MachineKind::is_durable && !found->needs_conversion &&
                          !legacy::converter().is_old(data, {});
   const Result<void> store = has_store ? check_store(data + "/kv", *found) : Result<void>{};
+  if (!store && store.code() == raft::Errc::busy) return fail(store.error());
   if (!store) found->findings.push_back(store.error().detail);
   std::cout << "this kvserver runs cluster versions up to " << machine_version << '\n'
             << raft::to_string(*found);
@@ -198,14 +171,7 @@ std::optional<int> run_offline(const std::vector<std::string>& arguments) {
   if (const auto done = convert_if_old(data, *found); !done) return fail(done.error());
   const auto cluster = raft::recover(data, keep, machine);
   if (!cluster) return fail(cluster.error());
-  const auto skipped = kv::skip_indexes(data, machine);
-  if (!skipped) {
-    return fail(exit_code_of(skipped.code()),
-                skipped.error().detail +
-                    "; repeat this command before you start the node, or it gives out ETags again");
-  }
-  std::cout << "created cluster " << raft::to_string(*cluster) << " at index "
-            << raft::to_string(*skipped)
+  std::cout << "created cluster " << raft::to_string(*cluster)
             << "; start this node alone, then the others with empty directories\n";
   return exit_code::success;
 }

@@ -1,22 +1,21 @@
-#include "kvserver/process/options.hpp"
+#include "kvserver/config/options.hpp"
 
 #include <algorithm>
 #include <boost/program_options.hpp>
 #include <filesystem>
 #include <span>
 
-#include <libraft/detail/secrets.hpp>
 #include <libraft/settings.hpp>
 #include "kvserver/api/call.hpp"
 #include "kvserver/api/help.hpp"
 #include "kvserver/api/target.hpp"
+#include "kvserver/config/exit_code.hpp"
+#include "kvserver/config/settings.hpp"
+#include "kvserver/config/usage.hpp"
 #include "kvserver/input/paths.hpp"
 #include "kvserver/input/values.hpp"
-#include "kvserver/kv/command.hpp"
-#include "kvserver/kv/history.hpp"
-#include "kvserver/process/exit_code.hpp"
-#include "kvserver/process/settings.hpp"
-#include "kvserver/process/usage.hpp"
+#include "kvserver/store/command.hpp"
+#include "kvserver/store/history.hpp"
 
 namespace kv {
 namespace {
@@ -36,8 +35,8 @@ bool exists(std::string_view path) {
 
 // Only a shell knows "~", and not even that one after "--data=".
 std::string check_path(const std::string& text) {
-  if (raft::detail::has_pem(text)) return "expected a path, and not the content of a file";
-  if (text.find(raft::detail::hidden_secret()) != text.npos) {
+  if (text.find("-----BEGIN") != text.npos) return "expected a path, and not the content of a file";
+  if (text.find(raft::hidden_secret()) != text.npos) {
     return "--print-config has hidden this path; write it out";
   }
   return expect(!text.starts_with('~') || exists(text),
@@ -82,7 +81,7 @@ std::string read_duration(const std::string& text, Options& to) {
   // Where milliseconds are usual, a bare number is ambiguous.
   const bool lacks_unit = most <= std::chrono::minutes(1) && raft::parse_number(text);
   if (lacks_unit) return "expected a duration with its unit, for example " + text + "ms";
-  to.*Member = input::duration(text).value_or(raft::Duration(0));
+  to.*Member = raft::parse_duration(text).value_or(raft::Duration(0));
   return expect(to.*Member >= least && to.*Member <= most,
                 "expected a duration from " + raft::format_duration(least) + " to " +
                     raft::format_duration(most) + ", for example 500ms, 30s, 5m");
@@ -91,7 +90,7 @@ std::string read_duration(const std::string& text, Options& to) {
 template <class Size>
 std::string read_size_within(const std::string& text, Size& to, std::size_t least,
                              std::size_t most) {
-  const auto size = input::size(text);
+  const auto size = raft::parse_size(text);
   if (size) to = *size;
   return expect(size && *size >= least && *size <= most,
                 "expected a size from " + raft::format_size(least) + " to " +
@@ -107,6 +106,12 @@ template <std::string raft::TlsFiles::*Member>
 std::string read_tls_file(const std::string& text, Options& to) {
   if (!to.tls) to.tls.emplace();
   (*to.tls).*Member = text;
+  return check_path(text);
+}
+
+template <std::string raft::TlsFiles::*Member>
+std::string read_http_file(const std::string& text, Options& to) {
+  to.http_tls.*Member = text;
   return check_path(text);
 }
 
@@ -164,6 +169,7 @@ std::string read_snapshot_log_bytes(const std::string& text, Options& to) {
 std::string read_snapshot_log_percent(const std::string& text, Options& to) {
   const std::uint64_t percent = raft::parse_number(text).value_or(0);
   to.retention.snapshot_log_percent = static_cast<std::uint32_t>(percent);
+  to.retention.count_operations = nullptr;
   return expect(percent >= 10 && percent <= 100, "expected a number from 10 to 100");
 }
 
@@ -292,12 +298,12 @@ constexpr Flag security_flags[] = {
     {"tls-key", "", "FILE", read_tls_file<&raft::TlsFiles::key>, "PEM file with its private key"},
     {"tls-ca", "", "FILE", read_tls_file<&raft::TlsFiles::authority>,
      "PEM file with the cluster's CA; turns on mutual TLS between nodes"},
-    {"http-cert", "", "FILE", read_path<&Options::http_certificate>,
+    {"http-cert", "", "FILE", read_http_file<&raft::TlsFiles::certificate>,
      "PEM file with a separate certificate for clients; --tls-cert is then for nodes only"},
-    {"http-key", "", "FILE", read_path<&Options::http_key>, "PEM file with its private key"},
-    {"join-ca", "", "FILE", read_path<&Options::join_authority>,
+    {"http-key", "", "FILE", read_http_file<&raft::TlsFiles::key>, "PEM file with its private key"},
+    {"join-ca", "", "FILE", read_http_file<&raft::TlsFiles::authority>,
      "PEM file with the CA of the other nodes' --http-cert (default: the system's CAs)"},
-    {"insecure", "false", "", check_switch,
+    {"insecure", "false", "", read_switch<&Options::is_insecure>,
      "allow addresses other than loopback without TLS or tokens; any host that reaches them can "
      "then take the data"},
     {"token-file", "", "FILE", read_path<&Options::token_file>,
@@ -328,9 +334,9 @@ constexpr Flag limit_flags[] = {
      "at most 4)"},
     {"snapshot-log-bytes", "64MiB", "SIZE", read_snapshot_log_bytes,
      "amount of log that triggers a snapshot"},
-    {"snapshot-log-percent", "100", "N", read_snapshot_log_percent,
+    {"snapshot-log-percent", "", "N", read_snapshot_log_percent,
      "the log may also grow to this percentage of the last snapshot, from 10 to 100; less gives "
-     "a faster start and more writes to the disk"},
+     "a faster start and more writes to the disk (default: 100, and less if the values are small)"},
     {"log-cache-bytes", "32MiB", "SIZE",
      read_size<&Options::log_cache_bytes, std::size_t{64} << 10, std::size_t{1} << 36>,
      "newest part of the log kept in memory for followers that lag"},
@@ -453,15 +459,15 @@ void check_tls(const Options& options) {
   if (options.tls && (options.tls->certificate.empty() || options.tls->key.empty())) {
     throw Usage{"TLS needs both --tls-cert and --tls-key"};
   }
-  if (options.http_certificate.empty() != options.http_key.empty()) {
+  if (options.http_tls.certificate.empty() != options.http_tls.key.empty()) {
     throw Usage{"a certificate for clients needs both --http-cert and --http-key"};
   }
-  if (!options.http_certificate.empty() && (!options.tls || options.tls->authority.empty())) {
+  if (!options.http_tls.certificate.empty() && (!options.tls || options.tls->authority.empty())) {
     throw Usage{
         "--http-cert is for nodes that use TLS with each other (--tls-ca); without that, give the "
         "certificate for clients to --tls-cert"};
   }
-  if (!options.join_authority.empty() && !options.tls) {
+  if (!options.http_tls.authority.empty() && !options.tls) {
     throw Usage{"--join-ca needs --tls-cert and --tls-key, since --join uses HTTPS only with them"};
   }
 }

@@ -10,7 +10,8 @@
 #include <libraft/options.hpp>
 #include <libraft/settings.hpp>
 #include <libraft/types.hpp>
-#include "kvserver/kv/store_choice.hpp"
+#include "kvserver/store/command.hpp"
+#include "kvserver/store/store_choice.hpp"
 
 namespace kv {
 
@@ -22,10 +23,10 @@ struct Options {
   std::string advertise_raft;
   std::vector<std::string> host_names;  ///< Of the HTTP port, beyond those that it has anyway.
   std::optional<raft::TlsFiles> tls;    ///< Without an authority it is for the HTTP port alone.
-  std::string http_certificate;         ///< Empty: the HTTP port has that of `tls`.
-  std::string http_key;
-  std::string join_authority;  ///< Empty: see read_contacts().
-  std::string token_file;      ///< Empty: clients need no token.
+  /// Without a certificate the HTTP port has that of `tls`. The authority is --join-ca.
+  raft::TlsFiles http_tls;
+  bool is_insecure = false;  ///< Other hosts may reach a port that has no TLS or no tokens.
+  std::string token_file;    ///< Empty: clients need no token.
   raft::NodeId node;
   std::string data;                          ///< Empty with --dev: temporary.
   std::vector<raft::InitialMember> members;  ///< The founders, by ascending id; empty: none.
@@ -46,7 +47,7 @@ struct Options {
   raft::Duration idle_timeout{0};
   std::size_t value_bytes_max = 0;
   std::optional<std::uint64_t> data_bytes_max;  ///< 0: no bound. Absent: as the store has it.
-  raft::Retention retention;
+  raft::Retention retention{.count_operations = count_operations};
   std::size_t log_cache_bytes = 0;
   std::size_t watch_history_bytes = 0;
   bool send_to_all = false;

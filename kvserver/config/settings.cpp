@@ -1,4 +1,4 @@
-#include "kvserver/process/settings.hpp"
+#include "kvserver/config/settings.hpp"
 
 #include <algorithm>
 #include <boost/algorithm/string/classification.hpp>
@@ -9,7 +9,7 @@
 #include <set>
 #include <string_view>
 
-#include <libraft/detail/secrets.hpp>
+#include <libraft/settings.hpp>
 #include "kvserver/api/target.hpp"
 #include "kvserver/input/lines.hpp"
 #include "kvserver/input/paths.hpp"
@@ -71,8 +71,7 @@ std::string in_one_line(const std::string& value) {
 std::string shown_value(const std::string& name, const std::string& value) {
   const bool names_secret =
       name.ends_with("-key") || name.ends_with("-cert") || name.ends_with("token-file");
-  return in_one_line(names_secret ? input::shown_path(value, "")
-                                  : raft::detail::without_secrets(value));
+  return in_one_line(names_secret ? input::shown_path(value, "") : raft::without_secrets(value));
 }
 
 // Whether Kubernetes or Docker makes such a variable for a service or a linked container whose name
@@ -128,7 +127,7 @@ void Settings::reject_unknown_variables() const {
 void Settings::add_file(const std::string& path) {
   const auto lines = input::read_lines(path);
   if (!lines) {
-    throw Usage{"cannot read the configuration file " + raft::detail::without_secrets(path) + ": " +
+    throw Usage{"cannot read the configuration file " + raft::without_secrets(path) + ": " +
                 lines.error().detail};
   }
   po::parsed_options parsed(&flags_);
@@ -150,7 +149,7 @@ void Settings::add_file(const std::string& path) {
     }
     if (equals == std::string_view::npos) throw Usage{place + "a line is NAME = VALUE"};
     if (!is_known) {
-      const std::string shown = setting_name(raft::detail::without_secrets(line.substr(0, equals)));
+      const std::string shown = setting_name(raft::without_secrets(line.substr(0, equals)));
       throw Usage{place + "there is no setting '" + printable(shown) + "'"};
     }
     if (!seen.insert(name).second) throw Usage{place + name + " is set twice"};

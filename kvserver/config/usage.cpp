@@ -1,4 +1,4 @@
-#include "kvserver/process/usage.hpp"
+#include "kvserver/config/usage.hpp"
 
 #include <boost/algorithm/string/replace.hpp>
 #include <boost/program_options/errors.hpp>
@@ -6,7 +6,7 @@
 #include <cstddef>
 #include <sstream>
 
-#include <libraft/detail/secrets.hpp>
+#include <libraft/settings.hpp>
 #include "kvserver/api/help.hpp"
 #include "kvserver/api/target.hpp"
 
@@ -93,7 +93,7 @@ std::string flag_lines(const boost::program_options::options_description& descri
 }
 
 std::string shown_text(std::string_view written) {
-  return printable(raft::detail::without_secrets(written));
+  return printable(raft::without_secrets(written));
 }
 
 std::string usage_error(const boost::program_options::error& error) {
@@ -103,7 +103,7 @@ std::string usage_error(const boost::program_options::error& error) {
     const std::string word = unknown->get_option_name();
     boost::replace_first(text, word, word.substr(0, word.find_first_of("= ")));
   }
-  return raft::detail::without_secrets(text);
+  return raft::without_secrets(text);
 }
 
 }  // namespace kv

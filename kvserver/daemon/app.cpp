@@ -1,4 +1,4 @@
-#include "kvserver/app.hpp"
+#include "kvserver/daemon/app.hpp"
 
 #include <sys/stat.h>
 
@@ -9,11 +9,11 @@
 #include <boost/asio/io_context.hpp>
 #include <boost/asio/post.hpp>
 #include <boost/asio/signal_set.hpp>
-#include <boost/asio/thread_pool.hpp>
 #include <boost/asio/use_awaitable.hpp>
 #include <cerrno>
 #include <csignal>
 #include <cstdio>
+#include <cstdlib>
 #include <filesystem>
 #include <memory>
 #include <optional>
@@ -27,23 +27,22 @@
 #include "kvserver/api/service.hpp"
 #include "kvserver/cache/group_backend.hpp"
 #include "kvserver/cache/housekeeper.hpp"
+#include "kvserver/config/exit_code.hpp"
+#include "kvserver/daemon/caretaker.hpp"
+#include "kvserver/daemon/cores.hpp"
+#include "kvserver/daemon/data_folder.hpp"
+#include "kvserver/daemon/file_watch.hpp"
+#include "kvserver/daemon/find_cluster.hpp"
+#include "kvserver/daemon/host_names.hpp"
+#include "kvserver/daemon/joining.hpp"
+#include "kvserver/daemon/next_start.hpp"
+#include "kvserver/daemon/replacing.hpp"
+#include "kvserver/daemon/secrets.hpp"
+#include "kvserver/daemon/shutdown.hpp"
+#include "kvserver/daemon/system.hpp"
 #include "kvserver/http/http_server.hpp"
-#include "kvserver/kv/heap.hpp"
 #include "kvserver/legacy/converter.hpp"
-#include "kvserver/process/caretaker.hpp"
-#include "kvserver/process/cores.hpp"
-#include "kvserver/process/data_folder.hpp"
-#include "kvserver/process/exit_code.hpp"
-#include "kvserver/process/file_watch.hpp"
-#include "kvserver/process/find_cluster.hpp"
-#include "kvserver/process/host_names.hpp"
-#include "kvserver/process/identity_watch.hpp"
-#include "kvserver/process/joining.hpp"
-#include "kvserver/process/next_start.hpp"
-#include "kvserver/process/replacing.hpp"
-#include "kvserver/process/secrets.hpp"
-#include "kvserver/process/shutdown.hpp"
-#include "kvserver/process/system.hpp"
+#include "kvserver/store/heap.hpp"
 
 namespace kv {
 namespace {
@@ -68,10 +67,8 @@ const std::string conflict_advice =
 const std::string failed_sync_advice =
     "; add space, check the file system with fsck, mount it again, and start this node";
 
-bool names_lack_of_space(const std::string& text) {
-  return std::ranges::any_of(std::array{ENOSPC, EDQUOT}, [&](int error_number) {
-    return text.find(std::generic_category().message(error_number)) != std::string::npos;
-  });
+Failure failure_of(const raft::Error& error) {
+  return {exit_code_of(error.code), error.detail, error.cause};
 }
 
 // To read a pipe again would block the node.
@@ -113,14 +110,13 @@ class App {
     watch_hangups();
     watch_secrets();
     if (Failure failure = open()) {
-      failure.text += advice(failure.exit_code, failure.text);
+      failure.text += advice(failure.exit_code, failure.cause);
       return end(failure);
     }
     watch_next_start(configuration);
     start_serving();
     asio::co_spawn(node_->executor(), begin(), asio::detached);
     context_.run();
-    identity_watch_->check();  // The stores are about to close.
     if (launch_.exits_once_joined && !is_accepted_ && shutdown_.exit_code() == exit_code::success) {
       return end({exit_code::failure, "the replacement was interrupted; repeat the command"});
     }
@@ -152,18 +148,16 @@ class App {
       if (Failure failure = refuse_token_without_tls(options_)) return failure;
       if (Failure failure = prepare_replacement(options_, contacts_, log_)) return failure;
     }
-    const bool is_new = content_of(data_) != FolderContent::data;
+    const bool is_new = !node_files(data_).has_data();
     if (Failure failure = open_node()) return failure;
     if (Failure failure = open_store()) return failure;
     return secure_node_files(data_, is_new);
   }
 
   Failure open_node() {
-    identity_watch_.reset();  // Each opening raises the boot number.
     auto node = raft::Node::open(context_, node_options(), &legacy::converter());
-    if (!node) return {exit_code_of(node.code()), node.error().detail};
+    if (!node) return failure_of(node.error());
     node_ = *std::move(node);
-    identity_watch_.emplace(data_, node_->identity(), log_);
     return {};
   }
 
@@ -252,14 +246,14 @@ class App {
       // Only the log tells whether there are peers, and it can be read only while no node has it
       // open.
       node_.reset();
-      if (!can_heal(data_)) return {exit_code_of(store.code()), store.error().detail};
+      if (!can_heal(data_)) return failure_of(store.error());
       if (Failure failure = open_node()) return failure;
       log_.warning(store.error().detail + "; the store is set aside, and this node heals");
       const auto moved = raft::quarantine_disk_map(data_ + "/kv");
-      if (!moved) return {exit_code_of(moved.code()), moved.error().detail};
+      if (!moved) return failure_of(moved.error());
       store = Store::on_disk(data_ + "/kv", options, options_.watch_history_bytes);
     }
-    if (!store) return {exit_code_of(store.code()), store.error().detail};
+    if (!store) return failure_of(store.error());
     store_ = *std::move(store);
     return {};
   }
@@ -272,6 +266,7 @@ class App {
     options.listen = to_string(options_.raft);
     options.advertise = options_.advertise_raft;
     if (options_.tls && !options_.tls->authority.empty()) options.tls = options_.tls;
+    options.trusts_network = options_.is_insecure;
     options.log_level = options_.log.levels.lowest();
     options.log = log_.sink();
     options.on_failure = [this](raft::GroupId, const raft::Error& error) { fail(error); };
@@ -347,7 +342,7 @@ class App {
       const bool joins_another = is_conflict && target && target != node_->identity().cluster;
       shutdown_.fail(code, group.error().detail +
                                (joins_another ? conflict_advice
-                                              : advice(code, group.error().detail, is_conflict)));
+                                              : advice(code, group.error().cause, is_conflict)));
       co_return false;
     }
     group_ = *group;
@@ -389,7 +384,7 @@ class App {
     server_->start();
     caretaker_ = std::make_unique<Caretaker>(*cache_, counters_, requests_, log_);
     housekeeper_ = std::make_unique<Housekeeper>(
-        *cache_, bytes_below(data_ + "/kv") + bytes_below(data_ + "/snapshots"),
+        *cache_, bytes_below(data_ + "/kv") + bytes_below(node_files(data_).snapshots_path()),
         [this](const std::string& line) { log_.warning(line); });
     joining_ = std::make_unique<Joining>(options_, data_, contacts_, *node_, shutdown_, log_);
     shutdown_.watch({*node_, *cache_, *server_, counters_, *caretaker_, *housekeeper_});
@@ -469,20 +464,27 @@ class App {
 
   // What libraft says when the group cannot go on.
   void fail(const raft::Error& error) {
+    if (error.code == raft::Errc::stopped) {
+      // The directory is no longer the one that was opened. Closing the stores could write into
+      // files that were copied over theirs.
+      log_.error(error.detail);
+      log_.flush();
+      std::_Exit(exit_code::failure);
+    }
     if (joining_->joins_after(error)) return;
     const std::string why =
         error.detail.empty() ? std::string(raft::message(error.code)) : error.detail;
     const int code = joining_->exit_code_for(error.code);
-    shutdown_.fail(code, why +
-                             advice(code, why, /*is_refused=*/error.code == raft::Errc::id_taken) +
-                             joining_->advice(error));
+    shutdown_.fail(
+        code, why + advice(code, error.cause, /*is_refused=*/error.code == raft::Errc::id_taken) +
+                  joining_->advice(error));
   }
 
   // For a node that ends because its files are damaged, or are not those of its member.
-  std::string advice(int code, const std::string& why, bool is_refused = false) const {
-    if (code == exit_code::storage && names_lack_of_space(why)) return failed_sync_advice;
+  std::string advice(int code, raft::Cause cause, bool is_refused = false) const {
+    if (code == exit_code::storage && cause == raft::Cause::no_space) return failed_sync_advice;
     const bool is_damaged = code == exit_code::storage || code == exit_code::data_missing;
-    const bool has_files = !options_.dev && content_of(options_.data) == FolderContent::data;
+    const bool has_files = !options_.dev && node_files(options_.data).has_data();
     if (!has_files || !(is_damaged || is_refused)) return {};
     FailedNode node{launch_.words, {}, joining_ && joining_->is_founding(), is_refused};
     if (group_ != nullptr) node.membership = group_->status().membership.membership;
@@ -530,8 +532,7 @@ class App {
   std::unique_ptr<HttpListener> listener_;
   std::string listening_;  // The listener's real address.
   Secrets secrets_;
-  Contacts contacts_;                            // Of the cluster to join.
-  std::optional<IdentityWatch> identity_watch_;  // It outlives both stores.
+  Contacts contacts_;  // Of the cluster to join.
   std::unique_ptr<Store> store_;
   std::uint64_t data_bytes_max_ = 0;
   std::unique_ptr<raft::Node> node_;
@@ -544,7 +545,7 @@ class App {
   std::unique_ptr<Caretaker> caretaker_;
   std::unique_ptr<Housekeeper> housekeeper_;
   std::unique_ptr<Joining> joining_;
-  asio::thread_pool recovery_{1};
+  ThreadPool recovery_{1};
 };
 
 }  // namespace

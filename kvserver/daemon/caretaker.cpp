@@ -1,4 +1,4 @@
-#include "kvserver/process/caretaker.hpp"
+#include "kvserver/daemon/caretaker.hpp"
 
 #include <algorithm>
 #include <chrono>
@@ -12,6 +12,7 @@ namespace {
 
 constexpr auto look_interval = std::chrono::seconds(1);
 constexpr unsigned leaderless_interval = 5;  // Looks.
+constexpr std::chrono::seconds lasting_absence{3};
 constexpr unsigned recovery_looks = 5;
 constexpr unsigned request_period_looks = 10;
 
@@ -90,12 +91,15 @@ void Caretaker::tell_leaderless(const raft::Status& status) {
 }
 
 void Caretaker::tell_silence(const raft::Status& status) {
-  const std::vector<raft::NodeId> before = std::exchange(silent_, silent_members(status));
-  for (const raft::MemberVersion& peer : status.member_versions) {
-    const bool is_silent = std::ranges::count(silent_, peer.id) != 0;
-    if (is_silent == (std::ranges::count(before, peer.id) != 0)) continue;
-    // A node that has lost its connection is not asked any more.
-    if (!is_silent && !peer.newest) continue;
+  for (const auto& link : backend_.transport_status().peers) {
+    const raft::MemberStatus peer = status.member(link.id);
+    // libraft logs a lost connection at once, so only the leader reports one that lasts.
+    const bool has_lasted = peer.replication && peer.replication->since_contact > lasting_absence;
+    if (!link.connected && !has_lasted) continue;
+    const bool is_silent = peer.state == raft::MemberState::silent;
+    if (!is_silent && !peer.newest) continue;  // It has connected, and not answered yet.
+    const bool is_news = is_silent ? silent_.insert(peer.id).second : silent_.erase(peer.id) != 0;
+    if (!is_news) continue;
     const std::string node = "node " + raft::to_string(peer.id);
     is_silent
         ? log_.warning(

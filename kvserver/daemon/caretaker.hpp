@@ -4,6 +4,7 @@
 
 #include <boost/asio/steady_timer.hpp>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -57,7 +58,7 @@ class Caretaker {
   RequestLog& requests_;
   const raft::LogWriter& log_;
   boost::asio::steady_timer timer_;
-  std::vector<raft::NodeId> silent_;
+  std::set<raft::NodeId> silent_;
   SpaceWatch space_;
   SpaceWatch fullness_;
   std::uint64_t limit_seen_;  // At the last look,

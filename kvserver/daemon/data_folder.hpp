@@ -1,12 +1,11 @@
 // The data directory before libraft opens it: errors that deserve their own exit code.
 #pragma once
 
-#include <cstdint>
 #include <memory>
-#include <optional>
 #include <string>
 
 #include <libraft/error.hpp>
+#include <libraft/node_files.hpp>
 
 namespace kv {
 
@@ -14,14 +13,13 @@ namespace kv {
 struct Failure {
   int exit_code = 0;
   std::string text;  ///< Empty: there is nothing to say.
+  raft::Cause cause = raft::Cause::none;
 
   explicit operator bool() const { return exit_code != 0; }
 };
 
-/// What there is at a path, apart from what file systems put into a new volume, and from mount
-/// points and links that hold nothing of a node.
-enum class FolderContent { nothing, data, other_files };
-FolderContent content_of(const std::string& path);
+/// The files of libraft and of the store in the data directory `path`.
+raft::NodeFiles node_files(const std::string& path);
 
 /// Checks that a node can use the directory, or make it, and that no other user may write there.
 /// Warns if it is in use for something else.
@@ -36,15 +34,6 @@ Failure secure_node_files(const std::string& path, bool is_new);
 
 /// For a command that writes to a stopped node's directory: refuses unless this user owns its log.
 Failure refuse_foreign_folder(const std::string& path);
-
-/// Whether move_node_files() can move all files of the node in `path`. Changes nothing.
-Failure check_move(const std::string& path);
-
-/// Moves what a node keeps in `path` into `to`, a new folder in it whose name begins with
-/// "replaced-". A mount point or a link stays: its files move into a folder of that name within it,
-/// and `to` gets a link to them. After a crash no node starts on the rest, and the call is
-/// repeated.
-Failure move_node_files(const std::string& path, const std::string& to);
 
 /// A directory that is removed with all its content in the end: for `--dev`.
 class TemporaryFolder {

@@ -1,4 +1,4 @@
-#include "kvserver/process/file_watch.hpp"
+#include "kvserver/daemon/file_watch.hpp"
 
 #include <fcntl.h>
 #include <sys/stat.h>
@@ -52,11 +52,9 @@ bool is_being_written(const std::string& file) {
   return is_refused;
 }
 
-FileWatch::FileWatch(std::vector<std::string> files, std::function<void()> on_change,
-                     std::chrono::milliseconds interval)
+FileWatch::FileWatch(std::vector<std::string> files, std::function<void()> on_change)
     : files_(std::move(files)),
       on_change_(std::move(on_change)),
-      interval_(interval),
       thread_(&FileWatch::watch, this, state_of_files(files_), stop_.get_future()) {}
 
 FileWatch::~FileWatch() {
@@ -66,7 +64,7 @@ FileWatch::~FileWatch() {
 
 void FileWatch::watch(std::string reported, const std::future<void>& stopped) {
   std::string seen = reported;
-  while (stopped.wait_for(interval_) == std::future_status::timeout) {
+  while (stopped.wait_for(std::chrono::seconds(1)) == std::future_status::timeout) {
     const std::string before = std::exchange(seen, state_of_files(files_));
     if (seen != before || (!repeats_.exchange(false) && seen == reported)) continue;
     reported = seen;

@@ -2,7 +2,6 @@
 #pragma once
 
 #include <atomic>
-#include <chrono>
 #include <functional>
 #include <future>
 #include <string>
@@ -21,8 +20,7 @@ class FileWatch {
  public:
   /// Calls `on_change` on the watcher's thread whenever the files change. The call is delayed until
   /// two consecutive polls see no difference, so that a file is unlikely to be half-written.
-  FileWatch(std::vector<std::string> files, std::function<void()> on_change,
-            std::chrono::milliseconds interval = std::chrono::seconds(1));
+  FileWatch(std::vector<std::string> files, std::function<void()> on_change);
   ~FileWatch();
   FileWatch(const FileWatch&) = delete;
   FileWatch& operator=(const FileWatch&) = delete;
@@ -38,7 +36,6 @@ class FileWatch {
 
   std::vector<std::string> files_;
   const std::function<void()> on_change_;
-  const std::chrono::milliseconds interval_;
   std::atomic<bool> repeats_ = false;
   std::promise<void> stop_;
   std::thread thread_;  // Declared last, because it uses all the other fields.

@@ -1,4 +1,4 @@
-#include "kvserver/process/find_cluster.hpp"
+#include "kvserver/daemon/find_cluster.hpp"
 
 #include <algorithm>
 #include <atomic>
@@ -15,6 +15,7 @@
 #include <chrono>
 #include <exception>
 #include <memory>
+#include <system_error>
 #include <thread>
 
 #include "kvserver/http/client.hpp"
@@ -107,7 +108,7 @@ asio::awaitable<raft::Result<JoinTarget>> converse(const Question& question) {
 
 // A thread for each question, which nothing waits for: the look-up of a name cannot be
 // stopped, and a name server may be silent for half a minute.
-void ask_on_a_thread(const std::shared_ptr<Question>& question) {
+void ask_on_a_thread(const std::shared_ptr<Question>& question) try {
   std::thread([question] {
     asio::io_context context{1};
     const auto ask = [&]() -> asio::awaitable<void> {
@@ -117,6 +118,9 @@ void ask_on_a_thread(const std::shared_ptr<Question>& question) {
     question->times->run(context, attempt_timeout);
     question->is_answered = true;
   }).detach();
+} catch (const std::system_error& error) {
+  question->answer = unreachable(std::string("cannot start a thread: ") + error.what());
+  question->is_answered = true;
 }
 
 asio::awaitable<raft::Result<JoinTarget>> ask_each(const Contacts& contacts,

@@ -1,4 +1,4 @@
-#include "kvserver/process/joining.hpp"
+#include "kvserver/daemon/joining.hpp"
 
 #include <algorithm>
 #include <boost/asio/as_tuple.hpp>
@@ -13,13 +13,12 @@
 #include <filesystem>
 #include <utility>
 
-#include <libraft/detail/phrases.hpp>
-#include <libraft/detail/secrets.hpp>
 #include <libraft/offline.hpp>
-#include "kvserver/process/exit_code.hpp"
-#include "kvserver/process/replacing.hpp"
-#include "kvserver/process/secrets.hpp"
-#include "kvserver/process/system.hpp"
+#include <libraft/settings.hpp>
+#include "kvserver/config/exit_code.hpp"
+#include "kvserver/daemon/replacing.hpp"
+#include "kvserver/daemon/secrets.hpp"
+#include "kvserver/daemon/system.hpp"
 
 namespace kv {
 namespace {
@@ -45,20 +44,20 @@ Failure refuse_to_guess(const Options& options) {
   const bool begins = options.bootstrap || options.listed() != nullptr || options.join_wait ||
                       !options.join.empty();
   if (Failure failure = refuse_misplaced_data(options.data)) return failure;
-  if (content_of(options.data) == FolderContent::data) return {};
+  if (node_files(options.data).has_data()) return {};
   if (!begins)
-    return {exit_code::usage, raft::detail::without_secrets(options.data) + " holds no data. " +
-                                  ways_to_begin(options)};
+    return {exit_code::usage,
+            raft::without_secrets(options.data) + " holds no data. " + ways_to_begin(options)};
   return verify_restore(options);
 }
 
 Failure verify_restore(const Options& options) {
   if (options.restore.empty() || !options.is_founder()) return {};
-  if (content_of(options.data) == FolderContent::data) return {};
+  if (node_files(options.data).has_data()) return {};
   const auto backup = raft::verify_backup(options.restore);
   if (backup) return {};
   const bool is_newer = backup.code() == raft::Errc::newer_format;
-  std::string why = raft::detail::without_secrets(backup.error().detail);
+  std::string why = raft::without_secrets(backup.error().detail);
   std::error_code ignored;
   if (std::filesystem::is_other(options.restore, ignored)) {
     why = options.restore + " is a pipe or a device; save the backup as an unpacked file first";
@@ -98,7 +97,7 @@ asio::awaitable<std::optional<raft::Founding>> Joining::decide() {
   }
   if (options_.listed() != nullptr && !options_.join_wait) co_return co_await found_or_join();
   if (!options_.join.empty()) co_return co_await join();
-  if (options_.bootstrap && !replaced_folders(options_.data).empty()) {
+  if (options_.bootstrap && !node_files(options_.data).set_aside_folders().empty()) {
     shutdown_.fail(exit_code::usage,
                    data_ +
                        " is being replaced, so --bootstrap would create a second cluster; repeat "
@@ -152,13 +151,10 @@ asio::awaitable<std::optional<raft::Founding>> Joining::reconsider() {
 }
 
 // Whether this node should join a cluster after its bootstrap failed with `error`. It should if a
-// peer already belongs to a cluster. Only the error text identifies that case, because differing
-// member lists also produce `conflict`.
+// peer already belongs to a cluster.
 bool Joining::joins_after(const raft::Error& error) {
   if (!is_founding_ || options_.join.empty() || node_.identity().cluster) return false;
-  const bool is_met =
-      error.code == raft::Errc::conflict &&
-      error.detail.find(raft::detail::phrase::belongs_to_cluster) != std::string::npos;
+  const bool is_met = error.cause == raft::Cause::cluster_exists;
   has_met_cluster_ = has_met_cluster_ || is_met;
   return is_met;
 }
@@ -354,11 +350,9 @@ std::string Joining::advice(const raft::Error& failure) const {
            "as a new member, empty " +
            data_ + " and start this node with --join=HOST:PORT, the --http address of any member";
   }
-  // A timeout can mean that peers cannot reach this node. A leader that cannot connect to a joining
-  // node puts that node's address in the error. So suggest --advertise-raft after a join timeout
-  // that names this node's address, and after any bootstrap timeout.
-  const bool names_address = failure.detail.find(node_.address()) != std::string::npos;
-  if (error == raft::Errc::timed_out && (is_founding_ || names_address)) {
+  // The timeout of a bootstrap can also mean that peers cannot reach this node.
+  if (error == raft::Errc::timed_out &&
+      (is_founding_ || failure.cause == raft::Cause::not_reached)) {
     return "; others dial this node at " + node_.address() + ", which --advertise-raft sets";
   }
   return {};

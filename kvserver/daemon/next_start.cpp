@@ -1,26 +1,21 @@
-#include "kvserver/process/next_start.hpp"
+#include "kvserver/daemon/next_start.hpp"
 
 #include <algorithm>
 #include <filesystem>
 #include <utility>
 #include <variant>
 
-#include "kvserver/process/exit_code.hpp"
-#include "kvserver/process/joining.hpp"
-#include "kvserver/process/secrets.hpp"
+#include "kvserver/config/exit_code.hpp"
+#include "kvserver/daemon/joining.hpp"
+#include "kvserver/daemon/secrets.hpp"
 
 namespace kv {
 namespace {
 
-// Returns the files that must exist once a node has been started.
-std::vector<std::string> vital_files(const Options& options) {
-  return {options.data + "/identity", options.data + "/log/CURRENT"};
-}
-
 std::set<std::string> pipes_of(const Configuration& running) {
   const Options& options = running.options;
   std::vector<std::string> files = secret_files(options);
-  files.insert(files.end(), {running.file, options.join_token_file, options.join_authority});
+  files.insert(files.end(), {running.file, options.join_token_file, options.http_tls.authority});
   std::error_code ignored;
   std::erase_if(files, [&](const std::string& file) {
     return file.empty() || std::filesystem::is_regular_file(file, ignored);
@@ -37,7 +32,7 @@ Failure check_files(const Options& options, std::vector<std::string>& warnings) 
     return {exit_code::usage, failure.text};
   warnings = secrets.warnings;
   Failure refusal = refuse_token_without_tls(options);
-  if (refusal && content_of(options.data) != FolderContent::data) return refusal;
+  if (refusal && !node_files(options.data).has_data()) return refusal;
   const auto contacts = read_contacts(options);
   return contacts ? verify_restore(options) : Failure{exit_code::usage, contacts.error().detail};
 }
@@ -68,9 +63,10 @@ std::string NextStart::check() {
   // node uses the same ones, because it already reloads them on a change and reports any errors.
   std::vector<std::string> files = secret_files(next);
   if (files == secret_files(running_.options)) files.clear();
-  files.insert(files.end(), {running_.file, next.join_token_file, next.join_authority});
-  for (const std::string& file : vital_files(running_.options)) files.push_back(file);
-  for (const std::string& file : vital_files(next)) files.push_back(file);
+  files.insert(files.end(), {running_.file, next.join_token_file, next.http_tls.authority});
+  for (const std::string& data : {running_.options.data, next.data}) {
+    for (const std::string& file : node_files(data).vital_paths()) files.push_back(file);
+  }
   watch_.set_files(std::move(files));
   if (std::string error = next.dev ? "" : check_data(next); !error.empty()) return error;
 
@@ -78,7 +74,9 @@ std::string NextStart::check() {
   const auto pipe = [this](const std::string& file) { return is_pipe(file); };
   if (pipe(next.token_file)) next.token_file.clear();
   if (pipe(next.join_token_file)) next.join_token_file.clear();
-  if (pipe(next.join_authority) || std::ranges::any_of(secret_files(next), pipe)) next.tls.reset();
+  if (pipe(next.http_tls.authority) || std::ranges::any_of(secret_files(next), pipe)) {
+    next.tls.reset();
+  }
   std::vector<std::string> warnings;
   return check_files(next, warnings).text;
 }
@@ -86,7 +84,7 @@ std::string NextStart::check() {
 std::string NextStart::check_data(const Options& next) const {
   std::error_code error;
   for (const Options* const options : {&running_.options, &next}) {
-    for (const std::string& file : vital_files(*options)) {
+    for (const std::string& file : node_files(options->data).vital_paths()) {
       if (options->dev || std::filesystem::exists(file, error)) continue;
       if (error) return "cannot use " + file + ": " + error.message();
       return file + " is missing; " +

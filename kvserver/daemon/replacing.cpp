@@ -1,4 +1,4 @@
-#include "kvserver/process/replacing.hpp"
+#include "kvserver/daemon/replacing.hpp"
 
 #include <algorithm>
 #include <array>
@@ -18,11 +18,11 @@
 #include <thread>
 
 #include <libraft/offline.hpp>
+#include "kvserver/config/exit_code.hpp"
 #include "kvserver/http/client.hpp"
 #include "kvserver/input/paths.hpp"
-#include "kvserver/kv/command.hpp"
-#include "kvserver/kv/store_choice.hpp"
-#include "kvserver/process/exit_code.hpp"
+#include "kvserver/store/command.hpp"
+#include "kvserver/store/store_choice.hpp"
 
 namespace kv {
 namespace {
@@ -185,16 +185,18 @@ std::optional<raft::Role> role_in(const raft::Inspection& found, raft::NodeId se
   return role;
 }
 
-std::string folder_for_old_files(const std::string& data) {
+std::string time_label() {
   const std::time_t now = std::time(nullptr);
   std::tm parts{};
   std::array<char, 32> text{};
   static_cast<void>(
       std::strftime(text.data(), text.size(), "%Y%m%dT%H%M%SZ", ::gmtime_r(&now, &parts)));
-  std::string folder = data + "/replaced-" + text.data();
-  std::error_code ignored;
-  while (std::filesystem::exists(folder, ignored)) folder += '+';
-  return folder;
+  return text.data();
+}
+
+Failure cannot_move(const raft::Error& error) {
+  const bool is_forbidden = error.code == raft::Errc::invalid_argument;
+  return {is_forbidden ? exit_code::permission : exit_code::cannot_create, error.detail};
 }
 
 // Whether a replacement with the node's own flags would know the HTTP address of another member.
@@ -202,7 +204,7 @@ std::string folder_for_old_files(const std::string& data) {
 std::optional<bool> knows_member(const Options& options, const FailedNode& node) {
   if (!options.join.empty() && !node.is_founding) return true;
   std::vector<raft::Address> addresses;
-  std::vector<std::string> folders = replaced_folders(options.data);
+  std::vector<std::string> folders = node_files(options.data).set_aside_folders();
   if (node.membership) {
     add_members(*node.membership, options.node, addresses);
   } else if (!node.is_founding) {
@@ -245,16 +247,6 @@ std::vector<std::string> completed(std::vector<std::string> words, const Options
 
 }  // namespace
 
-std::vector<std::string> replaced_folders(const std::string& data) {
-  std::vector<std::string> folders;
-  std::error_code ignored;
-  for (const auto& entry : std::filesystem::directory_iterator(data, ignored)) {
-    if (entry.path().filename().native().starts_with("replaced-")) folders.push_back(entry.path());
-  }
-  std::ranges::sort(folders, std::greater());
-  return folders;
-}
-
 Failure prepare_replacement(Options& options, Contacts& contacts, const raft::LogWriter& log) {
   const std::string node = "node " + raft::to_string(options.node);
   if (options.dev) return {exit_code::usage, "a node with --dev has no cluster to return to"};
@@ -280,7 +272,7 @@ Failure prepare_replacement(Options& options, Contacts& contacts, const raft::Lo
   // the cluster id, the node's role and the kind of store.
   std::vector<std::string> folders{options.data};
   const bool is_joining = found && found->identity && found->identity->joining;
-  for (const std::string& kept : replaced_folders(options.data)) {
+  for (const std::string& kept : node_files(options.data).set_aside_folders()) {
     if (own && !contacts.addresses.empty() && (logged_role || !is_joining)) break;
     folders.push_back(kept);
     const auto former = raft::inspect(kept, raft::MachineKind::is_durable);
@@ -295,8 +287,9 @@ Failure prepare_replacement(Options& options, Contacts& contacts, const raft::Lo
                                   "address of one, in place of any --bootstrap"};
   }
   std::optional<raft::Role> role = logged_role;
-  Failure refusal = check_move(options.data);
-  if (!refusal) refusal = remove_from_cluster(options, contacts, own, role);
+  const auto movable = node_files(options.data).check_set_aside();
+  Failure refusal =
+      movable ? remove_from_cluster(options, contacts, own, role) : cannot_move(movable.error());
   if (refusal) {
     refusal.text = node + " is not replaced, and its files stay in place: " + refusal.text;
     return refusal;
@@ -313,10 +306,10 @@ Failure prepare_replacement(Options& options, Contacts& contacts, const raft::Lo
     return store_in(folder) == StoreKind::rocksdb;
   };
   if (!options.store && std::ranges::any_of(folders, has_store)) options.store = StoreKind::rocksdb;
-  if (content_of(options.data) == FolderContent::data) {
-    const std::string kept = folder_for_old_files(options.data);
-    if (Failure failure = move_node_files(options.data, kept)) return failure;
-    log.warning("its files are kept in " + kept +
+  if (node_files(options.data).has_data()) {
+    const auto kept = node_files(options.data).set_aside(time_label());
+    if (!kept) return cannot_move(kept.error());
+    log.warning("its files are kept in " + *kept +
                 "; delete them, and what links there lead to, when you no longer need them");
   }
   options.bootstrap = false;

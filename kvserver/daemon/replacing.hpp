@@ -7,9 +7,9 @@
 
 #include <libraft/log_writer.hpp>
 #include <libraft/membership.hpp>
-#include "kvserver/process/data_folder.hpp"
-#include "kvserver/process/find_cluster.hpp"
-#include "kvserver/process/options.hpp"
+#include "kvserver/config/options.hpp"
+#include "kvserver/daemon/data_folder.hpp"
+#include "kvserver/daemon/find_cluster.hpp"
 
 namespace kv {
 
@@ -18,9 +18,6 @@ namespace kv {
 /// directory, and sets up `options` and `contacts` for the join. The files are moved only after the
 /// removal succeeds. The call may be retried after any failure. Blocks for up to --join-timeout.
 Failure prepare_replacement(Options& options, Contacts& contacts, const raft::LogWriter& log);
-
-/// Returns the subfolders of `data` into which `kvserver replace` moved old files, newest first.
-std::vector<std::string> replaced_folders(const std::string& data);
 
 /// A node that exits because its files are unusable.
 struct FailedNode {

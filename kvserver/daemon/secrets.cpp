@@ -1,13 +1,17 @@
-#include "kvserver/process/secrets.hpp"
+#include "kvserver/daemon/secrets.hpp"
 
+#include <algorithm>
 #include <boost/algorithm/string/replace.hpp>
+#include <ctime>
+#include <filesystem>
+#include <iterator>
 #include <utility>
 
-#include <libraft/detail/pem.hpp>
-#include <libraft/detail/secrets.hpp>
-#include <libraft/detail/tls_verdict.hpp>
+#include <libraft/node.hpp>
+#include <libraft/settings.hpp>
+#include <libraft/tls.hpp>
+#include "kvserver/config/exit_code.hpp"
 #include "kvserver/input/paths.hpp"
-#include "kvserver/process/exit_code.hpp"
 
 namespace kv {
 namespace {
@@ -17,27 +21,27 @@ struct FileSetting {
   const std::string& path;
 };
 
-// read_server_tls(), whose error does not quote a key that was given in place of a path.
-raft::Result<HttpTls> read_tls(FileSetting certificate, FileSetting key, FileSetting authority) {
-  auto tls = read_server_tls(certificate.path, key.path, authority.path);
+// raft::read_tls(), whose error names the setting if it hides a path.
+raft::Result<raft::TlsContext> read_files(FileSetting certificate, FileSetting key,
+                                          FileSetting authority) {
+  auto tls = raft::read_tls({certificate.path, key.path, authority.path});
   if (tls) return tls;
   raft::Error error = tls.error();
   // The files are read in this order. If two settings have one value, the first has failed.
   for (const auto& [name, path] : {certificate, key, authority}) {
-    boost::replace_all(error.detail, "'" + path + "'", "'" + input::shown_path(path, name) + "'");
+    boost::replace_all(error.detail, "'" + raft::without_secrets(path) + "'",
+                       "'" + input::shown_path(path, name) + "'");
   }
   return error;
 }
 
 raft::Result<ClientTls> read_join_tls(const Options& options) {
   if (!options.tls) return ClientTls{};
-  if (options.http_certificate.empty() && options.join_authority.empty()) {
+  if (options.http_tls.certificate.empty() && options.http_tls.authority.empty()) {
     return read_client_tls(options.tls->authority);
   }
-  auto tls = read_client_tls(options.join_authority);
-  if (!tls)
-    return raft::Error{tls.code(),
-                       "--join-ca: " + raft::detail::without_secrets(tls.error().detail)};
+  auto tls = read_client_tls(options.http_tls.authority);
+  if (!tls) return raft::Error{tls.code(), "--join-ca: " + tls.error().detail};
   // Verify the host name too. The CAs trusted here (--join-ca, or else the system's) may also issue
   // certificates to hosts outside the cluster.
   tls->checks_names = true;
@@ -48,8 +52,9 @@ raft::Result<ClientTls> read_join_tls(const Options& options) {
 
 std::vector<std::string> secret_files(const Options& options) {
   const raft::TlsFiles tls = options.tls.value_or(raft::TlsFiles{});
-  std::vector<std::string> files{tls.certificate,          tls.key,          tls.authority,
-                                 options.http_certificate, options.http_key, options.token_file};
+  std::vector<std::string> files{tls.certificate,      tls.key,
+                                 tls.authority,        options.http_tls.certificate,
+                                 options.http_tls.key, options.token_file};
   std::erase(files, "");
   return files;
 }
@@ -57,29 +62,31 @@ std::vector<std::string> secret_files(const Options& options) {
 Failure read_certificates(const Options& options, Secrets& secrets) {
   if (!options.tls) return {};
   const auto& [certificate, key, authority] = *options.tls;
-  auto tls = read_tls({"--tls-cert", certificate}, {"--tls-key", key}, {"--tls-ca", authority});
+  auto tls = read_files({"--tls-cert", certificate}, {"--tls-key", key}, {"--tls-ca", authority});
   if (!tls) return {exit_code::usage, tls.error().detail};
+  if (const auto accepted = authority.empty() ? raft::Result<void>{} : raft::check(*options.tls);
+      !accepted) {
+    const bool is_early = tls->valid_from > std::time(nullptr);
+    return {is_early ? exit_code::failure : exit_code::usage, accepted.error().detail};
+  }
   secrets.expiry = first_expiry(*tls);
-  if (!options.http_certificate.empty()) {
-    tls = read_tls({"--http-cert", options.http_certificate}, {"--http-key", options.http_key},
-                   {"--join-ca", options.join_authority});
-    if (!tls) return {exit_code::usage, tls.error().detail};
-    const CertificateExpiry expiry = first_expiry(*tls);
-    if (expiry.time < secrets.expiry.time) {
-      secrets.expiry = {expiry.time, expiry.name + " for clients"};
-    }
+  std::ranges::copy(tls->warnings, std::back_inserter(secrets.warnings));
+  secrets.tls = server_tls(*tls);
+
+  const raft::TlsFiles& http = options.http_tls;
+  // For --join-ca alone, read_contacts() reports an error, and must be the only reader of a pipe.
+  std::error_code ignored;
+  if (http.certificate.empty() && !std::filesystem::is_regular_file(http.authority, ignored)) {
+    return {};
   }
-  if (!authority.empty()) {
-    const auto [accepted, is_not_yet_valid] = raft::detail::verdict_on(*options.tls);
-    if (!accepted) {
-      return {is_not_yet_valid ? exit_code::failure : exit_code::usage, accepted.error().detail};
-    }
-  }
-  secrets.tls = *std::move(tls);
-  for (const std::string& file :
-       {certificate, authority, options.http_certificate, options.join_authority}) {
-    const std::string warning = raft::detail::skipped_certificate(file);
-    if (!warning.empty()) secrets.warnings.push_back(warning);
+  tls = read_files({"--http-cert", http.certificate}, {"--http-key", http.key},
+                   {"--join-ca", http.authority});
+  if (tls) std::ranges::copy(tls->warnings, std::back_inserter(secrets.warnings));
+  if (http.certificate.empty()) return {};
+  if (!tls) return {exit_code::usage, tls.error().detail};
+  secrets.tls = server_tls(*tls);
+  if (const CertificateExpiry expiry = first_expiry(*tls); expiry.time < secrets.expiry.time) {
+    secrets.expiry = {expiry.time, expiry.name + " for clients"};
   }
   return {};
 }

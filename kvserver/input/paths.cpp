@@ -7,7 +7,7 @@
 #include <filesystem>
 #include <system_error>
 
-#include <libraft/detail/secrets.hpp>
+#include <libraft/settings.hpp>
 #include "kvserver/input/characters.hpp"
 
 namespace kv::input {
@@ -42,7 +42,7 @@ std::string shown_path(const std::string& path, std::string_view setting) {
   const std::string first = path.substr(0, path.find('/', path.find_first_not_of('/')));
   std::error_code ignored;
   const bool is_path = path.size() < 16 || std::filesystem::exists(first, ignored);
-  return is_path ? path : raft::detail::hidden_secret(setting);
+  return is_path ? path : raft::hidden_secret(setting);
 }
 
 std::string slip_in_new_path(const std::string& path) {

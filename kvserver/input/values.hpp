@@ -1,25 +1,13 @@
-// Pure functions that parse durations, sizes, booleans and words from user input. They ignore case
-// and surrounding whitespace, and return nothing if the text is invalid, ambiguous or out of range.
+// Pure functions that parse booleans, words and lists from user input. They ignore case and
+// surrounding whitespace. <libraft/settings.hpp> has those for durations and sizes.
 #pragma once
 
-#include <cstdint>
 #include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
 
-#include <libraft/types.hpp>
-
 namespace kv::input {
-
-/// Parses a duration: either seconds ("60", "0.5") or numbers with units from largest to smallest
-/// ("500ms", "1h30m", "1.5 days"). Rejects "1M", which might mean a month. Rounds up to a
-/// nanosecond.
-std::optional<raft::Duration> duration(std::string_view text);
-
-/// Parses a byte count, such as "100", "64MiB", "1.5 GB", "512Mi" or "1g". kB, MB, GB and TB are
-/// powers of 1000; all other units are powers of 1024. Rounds up to a byte.
-std::optional<std::uint64_t> size(std::string_view text);
 
 /// Parses "true", "yes", "on" or "1" as true, and "false", "no", "off" or "0" as false.
 std::optional<bool> boolean(std::string_view text);

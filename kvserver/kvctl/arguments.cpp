@@ -95,7 +95,7 @@ std::uint64_t to_number(const std::string& text, const std::string& what) {
 }
 
 std::chrono::milliseconds to_duration(const std::string& text, const std::string& what) {
-  if (const auto duration = kv::input::duration(text)) {
+  if (const auto duration = raft::parse_duration(text)) {
     return std::chrono::ceil<std::chrono::milliseconds>(*duration);
   }
   throw Failure(Exit::usage, what + " must be a duration such as 30s or 1h30m");

@@ -2,9 +2,11 @@
 #include <filesystem>
 #include <sstream>
 
+#include <libraft/tls.hpp>
 #include "kvserver/input/lines.hpp"
 #include "kvserver/input/values.hpp"
 #include "kvserver/kvctl/commands.hpp"
+#include "kvserver/kvctl/output.hpp"
 
 namespace kvctl {
 namespace {
@@ -57,6 +59,23 @@ void reject_without_quoting(const Arguments& arguments, const std::string& messa
   }
 }
 
+// Lets libraft read the TLS files too, because OpenSSL names no cause to the client library. Pipes
+// are left to the client library.
+raft::Result<raft::TlsContext> examine_tls(const Arguments& arguments) {
+  raft::TlsFiles files{setting(arguments, "cert", "KV_CERT"), setting(arguments, "key", "KV_KEY"),
+                       setting(arguments, "ca", "KV_CA")};
+  if (files.key.empty()) files.key = files.certificate;
+  for (std::string* const file : {&files.certificate, &files.key, &files.authority}) {
+    std::error_code ignored;
+    if (!std::filesystem::exists(*file, ignored) || std::filesystem::is_other(*file, ignored)) {
+      file->clear();
+    }
+  }
+  // Starting OpenSSL would slow each command of a user without TLS.
+  if ((files.certificate + files.key + files.authority).empty()) return raft::TlsContext{};
+  return raft::read_tls(files);
+}
+
 }  // namespace
 
 Cache open_cache(const Arguments& arguments) {
@@ -72,10 +91,16 @@ Cache open_cache(const Arguments& arguments) {
   options.patience = arguments.duration("patience").value_or(options.patience);
   options.timeout = arguments.duration("timeout").value_or(options.timeout);
   options.checks_server = false;  // request() and check_sender() identify the server.
+  const auto tls = examine_tls(arguments);
   try {
-    return Cache::open(options);
+    Cache cache = Cache::open(options);
+    for (const std::string& warning : tls ? tls->warnings : std::vector{tls.error().detail}) {
+      print_note("kvctl: warning: " + escaped(warning));
+    }
+    return cache;
   } catch (const std::invalid_argument& error) {
     reject_without_quoting(arguments, error.what());
+    if (!tls) throw Failure(Exit::usage, tls.error().detail);
     throw;
   }
 }

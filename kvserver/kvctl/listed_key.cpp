@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <array>
 
+#include <libraft/settings.hpp>
 #include "kvserver/input/base64.hpp"
-#include "kvserver/input/values.hpp"
 #include "kvserver/kvctl/failure.hpp"
 
 namespace kvctl {
@@ -47,7 +47,7 @@ std::optional<std::chrono::milliseconds> listed_ttl(const boost::json::object& l
   const boost::json::value* const ttl = given_field(line, "ttl");
   if (ttl == nullptr) return std::nullopt;
   const auto* const text = ttl->if_string();
-  if (const auto given = text != nullptr ? kv::input::duration(text->subview()) : std::nullopt) {
+  if (const auto given = text != nullptr ? raft::parse_duration(text->subview()) : std::nullopt) {
     return std::chrono::ceil<std::chrono::milliseconds>(std::min<raft::Duration>(*given, ttl_max));
   }
   if (!ttl->is_number()) {

@@ -5,7 +5,7 @@
 #include <future>
 #include <set>
 
-#include <libraft/detail/diagnosis.hpp>
+#include <libraft/status.hpp>
 #include "kvserver/kvctl/commands.hpp"
 
 namespace kvctl {
@@ -92,7 +92,7 @@ bool is_probe_of(const Probe& each, const json::value& member) {
 // valid for more than 30 days.
 std::string expiry_warning(const json::value& certificate) {
   const auto left = certificate.at("expires_at").to_number<std::int64_t>() - std::time(nullptr);
-  const std::string when = raft::detail::expiry_warning(left);
+  const std::string when = raft::expiry_warning(left);
   if (when.empty()) return {};
   const std::string name = field(certificate, "name");
   if (name == "this node's certificate") {

@@ -1,5 +1,5 @@
 # Three nodes for Kubernetes 1.31 or newer: kubectl apply -f kvserver/ops/kubernetes.yaml
-# It needs the image of the Dockerfile, and the Secret kvserver. docs/server/operations.md shows how
+# It needs the image of the Dockerfile, and the Secret kvserver. docs/server/deploy.md shows how
 # to make that.
 #
 # All pods share one certificate. It must list every DNS name by which clients reach the Service,

@@ -14,14 +14,14 @@
 // Numbers are little-endian, and nothing follows. A replica stops at a format or kind that it does
 // not know, and answers all other nonsense with `malformed`. So any new meaning, a new condition
 // too, needs a new kind or format, and a new machine_version.
-#include "kvserver/kv/command.hpp"
+#include "kvserver/store/command.hpp"
 
 #include <algorithm>
 #include <charconv>
 #include <limits>
 
 #include <libraft/bytes.hpp>
-#include "kvserver/kv/features.hpp"
+#include "kvserver/store/features.hpp"
 
 namespace kv {
 namespace {
@@ -64,7 +64,7 @@ std::uint8_t options_of(const Operation& operation) {
 }
 
 std::uint8_t format_of(const Command& command) {
-  return std::ranges::any_of(command, options_of) ? options_format : plain_format;
+  return has_options(command) ? options_format : plain_format;
 }
 
 Condition read_condition(Reader& in) {
@@ -106,6 +106,19 @@ Operation read_operation(Kind kind, std::uint8_t format, Reader& in) {
   if (options != options_of(operation) || (operation.keeps_ttl && ttl != 0)) in.fail();
   if (kind == Kind::mark_read && !decode_marks(operation.value)) in.fail();
   return operation;
+}
+
+// The size of the operation with which `rest` begins, or of `rest` if that is shorter. It checks no
+// field, since read_operation() would make each batch more than 1 % dearer.
+std::size_t operation_bytes(BytesView rest, std::uint8_t format) {
+  const std::size_t condition = format == options_format ? 2 : 1;
+  const bool has_since = rest.size() > condition && rest[condition] == 1;
+  const std::size_t lengths = condition + 1 + (has_since ? 8 : 0) + 8;
+  const std::size_t key = lengths + 2 + 4;
+  if (rest.size() < key) return rest.size();
+  Reader in({rest.data() + lengths, key - lengths});
+  const std::size_t value = key + in.u16();
+  return std::min(rest.size(), value + in.u32());
 }
 
 bool has_key_twice(const Command& command) {
@@ -161,6 +174,19 @@ Bytes encode(const Command& command, Fingerprint fingerprint, std::optional<Inde
   return bytes;
 }
 
+std::size_t count_operations(BytesView bytes) {
+  Reader in(bytes);
+  const std::uint8_t format = in.u8();
+  if (in.ok() && begins_with_request(bytes.substr(1))) {
+    in.take(request_bytes + (has_begun(bytes) ? begun_bytes : 0));
+  }
+  std::size_t count = 0;
+  for (BytesView rest = in.take(in.remaining()); !rest.empty(); ++count) {
+    rest.remove_prefix(operation_bytes(rest, format));
+  }
+  return count;
+}
+
 raft::Result<Command> decode_command(BytesView bytes, std::uint32_t version) {
   Reader in(bytes);
   const std::uint8_t format = in.u8();
@@ -185,13 +211,29 @@ raft::Result<Command> decode_command(BytesView bytes, std::uint32_t version) {
   return command;
 }
 
-std::uint32_t version_of(const Command& command) {
-  std::uint32_t version = format_of(command) == options_format ? pins_version : 1;
-  for (const Operation& operation : command) {
-    version = std::max(version, first_version_of(operation.kind).value_or(machine_version));
+std::optional<std::uint32_t> version_of(BytesView bytes) {
+  Reader in(bytes);
+  const std::uint8_t format = in.u8();
+  if (in.ok() && format != plain_format && format != options_format) return std::nullopt;
+  std::uint32_t version = 1;
+  const auto needs = [&version](auto first) {
+    version = std::max(version, static_cast<std::uint32_t>(first));
+  };
+  if (format == options_format) needs(Feature::pins);
+  if (in.ok() && begins_with_request(bytes.substr(1))) {
+    in.take(request_bytes + (has_begun(bytes) ? begun_bytes : 0));
+    needs(has_begun(bytes) ? Feature::new_attempts : Feature::fingerprints);
+  }
+  for (BytesView rest = in.take(in.remaining()); !rest.empty();) {
+    const auto since = first_version_of(static_cast<Kind>(rest.front()));
+    if (!since) return std::nullopt;
+    needs(*since);
+    rest.remove_prefix(operation_bytes(rest, format));
   }
   return version;
 }
+
+bool has_options(const Command& command) { return std::ranges::any_of(command, options_of); }
 
 void append_mark(const Mark& mark, Bytes& value) {
   Writer out(value);

@@ -143,12 +143,19 @@ using Fingerprint = std::optional<std::uint64_t>;
 /// client's attempt began.
 Bytes encode(const Command& command, Fingerprint fingerprint = {}, std::optional<Index> begun = {});
 
+/// How many operations the bytes hold, as far as they can be read.
+std::size_t count_operations(BytesView bytes);
+
 /// The views point into `bytes`. Never reads outside them. Errors: newer_format for a format or a
 /// kind of operation that `version` does not have; else corrupt, with what is wrong.
 raft::Result<Command> decode_command(BytesView bytes, std::uint32_t version = machine_version);
 
-/// The first version of the state machine that has all operations of the command.
-std::uint32_t version_of(const Command& command);
+/// The first version of the state machine that can apply these bytes, for raft::KnownCommands.
+/// Absent: none can. It reads only the format and the kinds, so a malformed command may pass.
+std::optional<std::uint32_t> version_of(BytesView bytes);
+
+/// Whether an operation has a pin or keeps a ttl, which needs `pins_version`.
+bool has_options(const Command& command);
 
 /// A key that a client has read on some node. Its deadline leads to its records without a look at
 /// its value; if that has changed since, the key was used again anyway.

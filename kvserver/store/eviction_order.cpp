@@ -14,7 +14,7 @@
 // place := queue:u8 used:u64, where `used` is the index of the last log entry that used the key.
 //
 // `used` is big-endian, so that a queue sorts by it; other numbers are little-endian.
-#include "kvserver/kv/eviction_order.hpp"
+#include "kvserver/store/eviction_order.hpp"
 
 #include <algorithm>
 #include <bit>
@@ -122,8 +122,7 @@ std::optional<EvictionOrder::Queue> EvictionOrder::leave(BytesView record) {
   const Queue queue = value.front() == probation ? probation : proven;
   const Bytes in_queue = queue_key(value.substr(0, place_bytes), read_deadline(record).key);
   if (rules_.weighs_keys) state_.order.queued_bytes[queue] -= weight_in(value);
-  map_.select(in_queue);
-  map_.erase();
+  map_.erase(in_queue);
   --state_.order.queued[queue];
   return queue;
 }
@@ -179,8 +178,7 @@ Bytes EvictionOrder::enter(const Deadline& key, std::uint64_t cost, Queue queue)
   const Bytes in_queue = queue_key(place, key.key);
   Bytes expires;
   raft::util::Writer(expires).u64(nanoseconds(key.at));
-  map_.select(in_queue);
-  map_.put(expires);
+  map_.put(in_queue, expires).value();
   ++state_.order.queued[queue];
   if (rules_.weighs_keys) {
     raft::util::Writer(place).u32(static_cast<std::uint32_t>(cost));
@@ -215,7 +213,7 @@ void EvictionOrder::note_evicted(const Candidate& victim) {
   std::vector<std::uint32_t> ghosts = decode_ghosts(bucket.value_or(BytesView()));
   if (ghosts.size() >= ghosts_per_bucket) ghosts.erase(ghosts.begin());
   ghosts.push_back(ghost.fingerprint | victim.queue.value_or(probation));
-  map_.put(encode_ghosts(ghosts));
+  map_.put(ghost.record, encode_ghosts(ghosts)).value();
 }
 
 // Removes the key's ghost (the hash recorded when it was evicted). Returns the queue that evicted
@@ -232,7 +230,7 @@ std::optional<EvictionOrder::Return> EvictionOrder::take_ghost(BytesView key) {
       std::ranges::count_if(ghosts, [queue](std::uint32_t other) { return (other & 1) != queue; });
   const Return returned{queue, static_cast<std::uint64_t>(others), ghosts.size()};
   ghosts.erase(found);
-  map_.put(encode_ghosts(ghosts));
+  map_.put(ghost.record, encode_ghosts(ghosts)).value();
   return returned;
 }
 
@@ -241,11 +239,9 @@ void EvictionOrder::note_unqueued() { set_sweep(OrderState::not_begun); }
 void EvictionOrder::set_sweep(OrderState::Sweep sweep, BytesView after) {
   const std::uint64_t before = std::exchange(state_.order.sweep, sweep);
   if (sweep == OrderState::under_way) {
-    map_.select(sweep_key);
-    map_.put(after);
+    map_.put(sweep_key, after).value();
   } else if (before == OrderState::under_way) {
-    map_.select(sweep_key);
-    map_.erase();
+    map_.erase(sweep_key);
   }
 }
 

@@ -7,8 +7,8 @@
 #include <optional>
 
 #include <libraft/ordered_map.hpp>
-#include "kvserver/kv/records.hpp"
-#include "kvserver/kv/rules.hpp"
+#include "kvserver/store/records.hpp"
+#include "kvserver/store/rules.hpp"
 
 namespace kv {
 
@@ -27,7 +27,7 @@ namespace kv {
 /// Keys last used before that are in neither queue. They are evicted first, in order of expiry.
 ///
 /// All state is in the machine's map and its State. That state and the policy's constants are part
-/// of the storage format. Calls move the map's current key (see OrderedMap::select()).
+/// of the storage format.
 class EvictionOrder {
  public:
   enum Queue : std::uint8_t { probation, proven };

@@ -1,4 +1,4 @@
-#include "kvserver/kv/machine.hpp"
+#include "kvserver/store/machine.hpp"
 
 #include <time.h>
 
@@ -212,8 +212,7 @@ void Machine::raise_version(std::uint32_t version) {
   if (state_.next_deadline <= promised) state_.pins.protected_until = promised;
   if (state_.keys == state_.expiring) return;
   state_.pins.is_counting = 1;
-  map_.select(counted_key);
-  map_.put(data_prefix);
+  map_.put(counted_key, data_prefix).value();
   count_former_keys();
 }
 
@@ -233,9 +232,8 @@ void Machine::count_former_keys() {
     if (++keys == counted_at_once || bytes >= values_read_max) last = record;
     return last.empty();
   });
-  map_.select(counted_key);
-  if (!last.empty()) return map_.put(last);
-  map_.erase();
+  if (!last.empty()) return map_.put(counted_key, last).value();
+  map_.erase(counted_key);
   state_.pins.is_counting = 0;
 }
 
@@ -586,8 +584,7 @@ bool Machine::spare(const EvictionOrder::Candidate& candidate, const ItemView& i
   if (!is_evictable(expires)) {
     const Bytes record = deadline_key(expires, key);
     order_.leave(record);
-    map_.select(record);
-    map_.put({});
+    map_.put(record, {}).value();
     return true;
   }
   if (queue || (item.version == 1 && item.change_index != state_.applied)) return false;
@@ -635,7 +632,7 @@ ItemView Machine::write(const Operation& operation, const Found& old, BytesView 
 
 // The key was found last.
 void Machine::store(BytesView key, const Found& old, const ItemView& item, BytesView bytes) {
-  map_.put(bytes);
+  map_.put(key_, bytes).value();
   if (old) {
     state_.bytes -= old->value.size();
   } else {
@@ -653,7 +650,7 @@ void Machine::store(BytesView key, const Found& old, const ItemView& item, Bytes
 
 // The key was found last.
 void Machine::remove(BytesView key, const ItemView& item, Event event) {
-  map_.erase();
+  map_.erase(key_);
   --state_.keys;
   state_.bytes -= record_bytes(key) + item.value.size();
   if (event == Event::expire) ++state_.expired;
@@ -675,8 +672,7 @@ void Machine::move_deadline(BytesView key, LogTime from, LogTime to, Use use, st
     const Bytes record = deadline_key(from, key);
     left = order_.leave(record);
     if (from != to) {
-      map_.select(record);
-      map_.erase();
+      map_.erase(record);
     }
     --state_.expiring;
     state_.bytes -= record_bytes(key);
@@ -688,8 +684,7 @@ void Machine::move_deadline(BytesView key, LogTime from, LogTime to, Use use, st
                                 : order_.enter_used({to, key}, cost, left);
     }
     const Bytes record = deadline_key(to, key);
-    map_.select(record);
-    map_.put(place);
+    map_.put(record, place).value();
     ++state_.expiring;
     state_.bytes += record_bytes(key);
     state_.next_deadline = std::min(state_.next_deadline, nanoseconds(to));
@@ -700,16 +695,14 @@ void Machine::move_pin(BytesView key, LogTime from, LogTime to) {
   if (from == to) return;
   if (from != LogTime{}) {
     const Bytes record = deadline_key(from, key, pinned_prefix);
-    map_.select(record);
-    map_.erase();
+    map_.erase(record);
     --state_.pins.keys;
     --state_.expiring;
     state_.bytes -= record_bytes(key);
   }
   if (to != LogTime{}) {
     const Bytes record = deadline_key(to, key, pinned_prefix);
-    map_.select(record);
-    map_.put({});
+    map_.put(record, {}).value();
     ++state_.pins.keys;
     ++state_.expiring;
     state_.bytes += record_bytes(key);
@@ -741,8 +734,7 @@ Reply Machine::found_reply(const ItemView& item) const {
 
 void Machine::save(Index applied) {
   state_.applied = applied;
-  map_.select(state_key);
-  map_.put(encode(state_));
+  map_.put(state_key, encode(state_)).value();
 }
 
 void Machine::publish() {

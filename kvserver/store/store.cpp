@@ -1,4 +1,4 @@
-#include "kvserver/kv/store.hpp"
+#include "kvserver/store/store.hpp"
 
 #include <algorithm>
 #include <mutex>
@@ -6,8 +6,8 @@
 #include <utility>
 #include <vector>
 
-#include "kvserver/kv/features.hpp"
-#include "kvserver/kv/heap.hpp"
+#include "kvserver/store/features.hpp"
+#include "kvserver/store/heap.hpp"
 
 namespace kv {
 namespace {
@@ -100,15 +100,10 @@ std::size_t repack_slice(raft::OrderedMap& map, Bytes& cursor) noexcept {
     cursor = key;
     return false;
   });
-  for (const auto& [key, value] : records) {
-    map.select(key);
-    map.erase();
-  }
+  for (const auto& [key, value] : records) map.erase(key);
   flush_thread_cache();
-  for (const auto& [key, value] : records) {
-    map.select(key);
-    map.put(value);
-  }
+  // These records were in the map, so none is too large.
+  for (const auto& [key, value] : records) static_cast<void>(map.put(key, value));
   return held.size();
 }
 
@@ -131,6 +126,7 @@ class VolatileMachine final : public raft::StateMachine {
  public:
   VolatileMachine(Machine& machine, raft::OrderedMap& map) : machine_(machine), map_(map) {}
 
+  raft::KnownCommands known_commands() const override { return version_of; }
   void expect(std::span<const BytesView> commands) override { machine_.expect(commands); }
   Bytes apply(const raft::AppliedEntry& entry) override {
     Bytes reply = machine_.apply(entry);
@@ -186,6 +182,7 @@ class DurableMachine final : public raft::DurableStateMachine {
  public:
   DurableMachine(Machine& machine, raft::DurableMap& map) : machine_(machine), map_(map) {}
 
+  raft::KnownCommands known_commands() const override { return version_of; }
   Bytes apply(const raft::AppliedEntry& entry) override { return machine_.apply(entry); }
   std::optional<raft::Deadline> next_deadline() const override { return machine_.next_deadline(); }
   void on_time(const raft::AppliedEntry& entry) override { machine_.on_time(entry); }
@@ -220,6 +217,7 @@ class DurableMachine final : public raft::DurableStateMachine {
   }
 
   Result<std::vector<raft::MetaRecord>> load_meta() override { return map_.load_meta(); }
+  bool has_prior_state() const override { return false; }
   Index durable_index() const override { return map_.durable_index(); }
   void request_durable(Index upto) override { map_.request_durable(upto); }
   std::optional<raft::Error> damage() const override { return map_.damage(); }
@@ -306,7 +304,7 @@ Result<void> Store::get_records(std::span<const Bytes> records, Glance* glance,
 }
 
 Result<std::optional<Bytes>> Store::scan(Range range, const ItemVisitor& visit,
-                                         std::size_t expired_max) const {
+                                         std::size_t expired_max, const Skip& skip) const {
   if (range.after && !range.after->starts_with(range.prefix)) {
     const bool is_behind_all = (*range.after < range.prefix) == range.descending;
     if (is_behind_all) return std::optional<Bytes>();
@@ -322,14 +320,22 @@ Result<std::optional<Bytes>> Store::scan(Range range, const ItemVisitor& visit,
   Result<State> known = state();
   std::size_t passed_over = 0;
   std::optional<Bytes> go_on_behind;
-  const auto scanned = map_->scan(range, [&](BytesView record, BytesView bytes) {
+  const auto visit_record = [&](BytesView record, BytesView bytes) {
     if (record == state_key) return take_state(bytes, known);
     const ItemView item = read_item(bytes);
     const BytesView key = record.substr(data_prefix.size());
     if (!known->is_over(item.expires)) return visit(key, item);
     if (++passed_over == expired_max) go_on_behind = key;
     return !go_on_behind;
-  });
+  };
+  Bytes skipped_to;
+  const auto skip_records = [&]() -> std::optional<BytesView> {
+    const std::optional<BytesView> key = skip && !go_on_behind ? skip() : std::nullopt;
+    if (!key) return std::nullopt;
+    set_data_key(*key, skipped_to);
+    return skipped_to;
+  };
+  const auto scanned = map_->skip_scan(range, visit_record, std::cref(skip_records));
   if (!scanned) return scanned.error();
   if (!known) return known.error();
   return go_on_behind;
@@ -418,7 +424,7 @@ Result<std::unique_ptr<Store>> Store::on_disk(const std::string& folder,
   const Index applied = durable.durable_index();
   const bool is_new = applied == Index{};
   if (auto loaded = is_new ? Result<void>() : store->machine_.load(applied); !loaded) {
-    return raft::Error{loaded.code(), folder + ": " + loaded.error().detail};
+    return raft::Error{loaded.code(), folder + ": " + loaded.error().detail, loaded.error().cause};
   }
   store->face_ = std::make_unique<DurableMachine>(store->machine_, durable);
   return store;

@@ -11,12 +11,13 @@
 
 #include <libraft/error.hpp>
 #include <libraft/ordered_map.hpp>
-#include "kvserver/kv/history.hpp"
-#include "kvserver/kv/machine.hpp"
+#include "kvserver/store/history.hpp"
+#include "kvserver/store/machine.hpp"
 
 namespace kv {
 
 using Range = raft::OrderedMap::Range;
+using Skip = raft::OrderedMap::Skip;
 
 /// A scan passes over so many expired keys at most.
 inline constexpr std::size_t passed_over_max = 50'000;
@@ -88,9 +89,10 @@ class Store {
   /// Visits the keys of a range in its order, all as of one moment, until `visit` returns false.
   /// Do not call the store from within. Keys whose time is over are passed over. After
   /// `expired_max` of them the scan ends, for others wait: then it returns the key to go on behind.
-  /// Errors as get().
+  /// `skip` works as in OrderedMap::skip_scan(). Errors as get().
   Result<std::optional<Bytes>> scan(Range range, const ItemVisitor& visit,
-                                    std::size_t expired_max = passed_over_max) const;
+                                    std::size_t expired_max = passed_over_max,
+                                    const Skip& skip = {}) const;
   /// How many keys the next entry that erases this prefix would remove. It reads few large values,
   /// and then returns `erased_at_once`. Errors as get().
   Result<std::size_t> keys_to_erase(BytesView prefix) const;
