@@ -1,9 +1,10 @@
-// client_load.mjs CLIENTS|redis NODE set|get|many|large WARM_UP COUNT IN_FLIGHT [OPTION]
+// client_load.mjs CLIENTS|redis NODE set|get|many|large SECONDS IN_FLIGHT [OPTION]
 // Runs one load of clients.py. It prints the microseconds of processor time for one call, or NaN if
 // the client lacks the call or the option.
 import { createRequire } from "node:module";
 
-const [system, node, call, warmUp, measured, width, option] = process.argv.slice(2);
+const WARM_UP = 6000;  // Node.js needs about 4,000 calls until their cost settles.
+const [system, node, call, seconds, width, option] = process.argv.slice(2);
 const keys = Array.from({ length: 64 }, (_, at) => `user:${1000 + at}`);
 const value = Buffer.alloc(128, "v");
 const pages = Array.from({ length: Number(width) }, (_, at) => `page:${1000 + at}`);
@@ -47,15 +48,20 @@ async function runLarge(count) {
   }
 }
 
-async function measure(count) {
-  const before = process.cpuUsage();
+async function runAll(count) {
   if (call === "large") await runLarge(count);
   else await Promise.all(Array.from({ length: Number(width) }, (_, first) => run(first, count)));
+}
+
+async function measure() {
+  const [before, ends, step] = [process.cpuUsage(), performance.now() + 1000 * seconds, 64 * width];
+  let count = 0;
+  for (; performance.now() < ends; count += step) await runAll(step);
   const used = process.cpuUsage(before);
   return (used.user + used.system) / count;
 }
 
 if (call === "large") for (const key of pages) await cache.set(key, page);
 if (call === "many" && !getMany) finish(NaN);
-await measure(warmUp);
-finish(await measure(measured));
+await runAll(WARM_UP);
+finish(await measure());

@@ -1,7 +1,7 @@
-"""client_load.py CLIENTS|redis NODE set|get|many WARM_UP COUNT IN_FLIGHT [OPTION]
+"""client_load.py CLIENTS|redis NODE set|get|many SECONDS IN_FLIGHT
 
 Runs one load of clients.py. It prints the microseconds of processor time for one call, or nan if
-the client lacks the call or the option. Only `get` can have several calls in flight.
+the client lacks the call. Only `get` can have several calls in flight.
 """
 import asyncio
 import importlib
@@ -10,6 +10,7 @@ import time
 from typing import Any, Callable
 
 KEYS, VALUE = [f"user:{1000 + number}" for number in range(64)], b"v" * 128
+STEP = 64  # The calls of each task between two looks at the clock.
 
 
 def check(value: bytes) -> None:
@@ -17,14 +18,13 @@ def check(value: bytes) -> None:
         raise SystemExit("a read has returned a wrong value")
 
 
-def function_for(system: str, node: str, call: str, is_async: bool, option: str) -> Any:
+def function_for(system: str, node: str, call: str, is_async: bool) -> Any:
     if system == "redis":
         redis = importlib.import_module("redis.asyncio" if is_async else "redis")
         return getattr(redis.from_url(f"redis://{node}"), "mget" if call == "many" else call)
     sys.path.insert(0, system)
     client = getattr(importlib.import_module("cache"), "AsyncCache" if is_async else "Cache")
-    cache = client(node, **({option: True} if option else {}))
-    return getattr(cache, "get_many" if call == "many" else call)
+    return getattr(client(node), "get_many" if call == "many" else call)
 
 
 async def run(function: Callable[..., Any], call: str, count: int, width: int) -> None:
@@ -42,16 +42,18 @@ async def run(function: Callable[..., Any], call: str, count: int, width: int) -
             check(function(KEYS)[-1] if call == "many" else function(KEYS[number % 64]))
 
 
-async def measure(system: str, node: str, call: str, warm_up: str, count: str, width: str,
-                  option: str = "") -> float:
+async def measure(system: str, node: str, call: str, seconds: str, in_flight: str) -> float:
+    width, count = int(in_flight), 0
     try:
-        function = function_for(system, node, call, int(width) > 1, option)
-    except (AttributeError, TypeError):
+        function = function_for(system, node, call, width > 1)
+    except AttributeError:
         return float("nan")
-    await run(function, call, int(warm_up), int(width))
-    begun = time.process_time()
-    await run(function, call, int(count), int(width))
-    return 1e6 * (time.process_time() - begun) / int(count)
+    await run(function, call, STEP * width, width)  # It warms up.
+    begun, ends = time.process_time(), time.monotonic() + int(seconds)
+    while not count or time.monotonic() < ends:
+        await run(function, call, STEP * width, width)
+        count += STEP * width
+    return 1e6 * (time.process_time() - begun) / count
 
 
 if __name__ == "__main__":

@@ -3,43 +3,56 @@
 
     NODE_PATH=FOLDER/node_modules tests/bench/clients.py KVSERVER [--other CLIENTS]
 
-NODE_PATH must lead to ioredis. The systems take turns, and each figure is the median of the
-client's own microseconds for one call. Values have 128 bytes. The row `large` reads one such value,
-and then several of 100 kB at once. --other adds the clients of another folder, such as that of an
-earlier release. Redis syncs every write, since a client that has waited for a sync needs more
-processor time afterwards. Python's calls with 64 in flight use asyncio.
+NODE_PATH must lead to ioredis. The systems take turns, as turns.py describes, and each figure is
+the client's own microseconds for one call. The default loads are those of the manual. A number in a
+load's name counts the calls in flight, for which Python uses asyncio. Values have 128 bytes. The
+load `js-large` reads one such value, and then several of 100 kB at once. --other adds the clients
+of another folder, such as that of an earlier release. Redis syncs every write, since a client that
+has waited for a sync needs more processor time afterwards.
 """
-import argparse
+import functools
 import os
 import socket
-import statistics
 import sys
 from pathlib import Path
+from typing import NamedTuple
 
 import peers
+import turns
 from loaded import LoadedCluster
 from rig.ports import HOST, take_ports
 from rig.process import Process
 
 HERE = Path(__file__).resolve().parent
-PROGRAMS = {"Python": [sys.executable, "-B", str(HERE / "client_load.py")],
-            "JavaScript": ["node", str(HERE / "client_load.mjs")]}
-WARM_UP = 6000  # Node.js needs about 4,000 calls until their cost settles.
-# The language, the call, how many calls are in flight, how many are measured, and an option.
-LOADS = [("Python", "set", 1, 500, ""), ("Python", "get", 1, 2000, ""),
-         ("Python", "many", 1, 500, ""), ("Python", "get", 64, 6400, ""),
-         ("Python", "get", 64, 6400, "batch_reads"),
-         ("JavaScript", "set", 64, 6400, ""), ("JavaScript", "set", 64, 64_000, "batchWrites"),
-         ("JavaScript", "get", 1, 2000, ""), ("JavaScript", "get", 64, 64_000, ""),
-         ("JavaScript", "many", 1, 1000, ""), ("JavaScript", "large", 8, 400, "")]
+PYTHON = (sys.executable, "-B", str(HERE / "client_load.py"))
+NODE = ("node", str(HERE / "client_load.mjs"))
+
+
+class Load(NamedTuple):
+    program: tuple[str, ...]
+    call: str
+    in_flight: int = 1
+    option: str = ""
+
+
+LOADS = {"python-set": Load(PYTHON, "set"), "python-get": Load(PYTHON, "get"),
+         "python-many": Load(PYTHON, "many"), "python-get-64": Load(PYTHON, "get", 64),
+         "js-set-64": Load(NODE, "set", 64), "js-batch-64": Load(NODE, "set", 64, "batchWrites"),
+         "js-get": Load(NODE, "get"), "js-get-64": Load(NODE, "get", 64),
+         "js-many": Load(NODE, "many"), "js-large": Load(NODE, "large", 8)}
+PUBLISHED = ["python-get", "python-get-64", "js-get"]
+
+
+def measure(system: tuple[str, str], load: Load, seconds: int) -> float:
+    return float(peers.output(*load.program, *system, load.call, str(seconds), str(load.in_flight),
+                              *filter(None, [load.option])))
 
 
 def main() -> None:
-    parser = argparse.ArgumentParser(description=__doc__,
-                                     formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser = turns.parser_for(__doc__)
     parser.add_argument("kvserver", type=os.path.abspath)
     parser.add_argument("--other", type=os.path.abspath, metavar="CLIENTS")
-    parser.add_argument("--rounds", type=int, default=3)
+    turns.add_names(parser, "--loads", LOADS, PUBLISHED)
     args = parser.parse_args()
     peers.require(args.kvserver, "node", "redis-server")
     with LoadedCluster.running(args.kvserver) as cluster:
@@ -52,13 +65,12 @@ def main() -> None:
                    "Redis": ("redis", f"{HOST}:{port}")}
         if args.other:
             systems["other"] = (args.other, leader)
-        print(f"{'':44}", *(f"{name:>9}" for name in systems))
-        for language, call, width, count, option in LOADS:
-            load = [call, str(max(WARM_UP, count)), str(count), str(width), option]
-            rounds = [[float(peers.output(*PROGRAMS[language], *system, *load))
-                       for system in systems.values()] for _ in range(args.rounds)]
-            print(f"{f'{language}, {call}, {width} in flight':32}{option:12}",
-                  *(f"{statistics.median(each):9.0f}" for each in zip(*rounds)), flush=True)
+        for system in systems.values():
+            measure(system, LOADS["python-set"], 0)  # Writes the keys that the reads ask for.
+        for title in args.loads:
+            rounds = {name: functools.partial(measure, system, LOADS[title], args.seconds)
+                      for name, system in systems.items()}
+            turns.report(f"{title}, microseconds", turns.take(rounds, args.rounds))
 
 
 if __name__ == "__main__":

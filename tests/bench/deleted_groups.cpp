@@ -56,6 +56,7 @@ void measure(const std::string& folder, std::uint64_t count) {
             << ", stored_groups() " << listing_time(server->node());
   for (const char* const start : {"first", "second"}) {
     server.reset();
+    machine = Nothing();
     std::cout << ", the " << start << " restart "
               << milliseconds_of([&] { server.emplace(options, machine); });
   }

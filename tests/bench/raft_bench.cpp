@@ -79,7 +79,7 @@ class Member {
       raft::GroupOptions group;
       group.group = {number};
       group.founding.initial_members = members;
-      groups_.push_back(node_->start_group(group, machine_).value());
+      groups_.push_back(node_->start_group(group, std::make_unique<Nothing>(load)).value());
     }
   }
 
@@ -129,7 +129,6 @@ class Member {
   Clock::time_point end_;
   std::set<raft::GroupId> led_;
   asio::io_context context_{1};
-  Nothing machine_{load_};
   std::vector<std::uint32_t> times_;
   std::unique_ptr<raft::Node> node_;
   std::vector<raft::Group*> groups_;

@@ -2,19 +2,18 @@
 """Measures kvserver with TLS and a token beside Valkey with TLS and AUTH, and both without them.
 
     tests/bench/secure.py KVSERVER DIRECTORY_OF_VALKEY
+    tests/bench/secure.py KVSERVER --only kvserver-tls --loads keyed-write,read
 
 TLS also protects the replication. The servers count the requests, and only once all connections are
-open, so the figures include no handshake. The four clusters take turns, and each figure is the
-median over the rounds, in requests per second. Each ratio is the median of the rounds' ratios, and
-their middle half follows it. Valkey syncs every write on its primary, and waits until one replica
-has received it.
+open, so the figures include no handshake. The clusters take turns, as turns.py describes. Valkey
+syncs every write on its primary, and waits until one replica has received it. A `keyed-write` has
+an Idempotency-Key and a timeout, as the writes of kvserver's clients do; Valkey has no such load.
 """
-import argparse
 import contextlib
+import functools
 import os
 import re
 import secrets
-import statistics
 import subprocess
 import time
 from collections.abc import Callable, Sequence
@@ -22,6 +21,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 import peers
+import turns
 from loaded import LoadedCluster
 from rig.checks import expect, wait_for
 from rig.process import scratch
@@ -37,10 +37,12 @@ class Load(NamedTuple):
 
 LOADS = {
     "write": Load(is_write=True),
-    "write with an Idempotency-Key": Load(is_write=True, has_idempotency_key=True),
+    "keyed-write": Load(is_write=True, has_idempotency_key=True),
     "read": Load(is_write=False),
-    "read of 100 kB": Load(is_write=False, connections=16, value_bytes=100_000, keys=1),
+    "large-read": Load(is_write=False, connections=16, value_bytes=100_000, keys=1),
 }
+
+SYSTEMS = ("kvserver", "kvserver-tls", "valkey", "valkey-tls")
 
 OPENSSL_SETTINGS = """
 openssl_conf = start
@@ -133,53 +135,44 @@ def measure_valkey(programs: Path, running: peers.Running, load: Load, seconds: 
     return rate_on_open_connections(generator, load, counts, seconds)
 
 
-def ratio(rounds: list[list[float]], dividend: int, divisor: int) -> str:
-    low, median, high = statistics.quantiles(rates[dividend] / rates[divisor] for rates in rounds)
-    return f"{median:.2f} ({low:.2f} to {high:.2f})"
-
-
-def print_results(rounds: dict[str, list[list[float]]]) -> None:
-    print(f"{'':30}{'kvserver':>10}{'with TLS':>10}{'Valkey':>10}{'with TLS':>10}")
-    for name, rows in rounds.items():
-        print(f"{name:30}" + "".join(f"{statistics.median(each):10,.0f}" for each in zip(*rows)))
-    print(f"\n{'':30}{'kvserver, TLS / plain':>24}{'Valkey / kvserver':>24}{'both with TLS':>24}")
-    for name, rows in rounds.items():
-        pairs = [pair for pair in ((1, 0), (2, 0), (3, 1)) if pair[0] < len(rows[0])]
-        print(f"{name:30}" + "".join(f"{ratio(rows, *pair):>24}" for pair in pairs))
-
-
 def main() -> None:
-    parser = argparse.ArgumentParser(description=__doc__,
-                                     formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser = turns.parser_for(__doc__)
     parser.add_argument("kvserver", type=os.path.abspath)
-    parser.add_argument("valkey", type=os.path.abspath, help="the directory with valkey-server")
-    parser.add_argument("--rounds", type=int, default=15)
-    parser.add_argument("--seconds", type=float, default=1)
+    parser.add_argument("valkey", nargs="?", type=os.path.abspath,
+                        help="the directory with valkey-server; without it Valkey is left out")
+    turns.add_names(parser, "--only", SYSTEMS)
+    turns.add_names(parser, "--loads", LOADS)
     parser.add_argument("--key-exchange", default="X25519",
                         help="a group of OpenSSL, which replaces the system's choice")
     args = parser.parse_args()
-    if args.rounds < 3:
-        parser.error("--rounds must be at least 3")
-    programs = Path(args.valkey)
-    peers.require(args.kvserver, "wrk",
-                  *(f"{programs}/valkey-{name}" for name in ("server", "cli", "benchmark")))
+    peers.require(args.kvserver, "wrk")
+    if args.valkey:
+        peers.require(*(f"{args.valkey}/valkey-{name}" for name in ("server", "cli", "benchmark")))
     with contextlib.ExitStack() as stack:
         settings = stack.enter_context(scratch()) / "openssl.cnf"
         settings.write_text(OPENSSL_SETTINGS.format(args.key_exchange))
         os.environ["OPENSSL_CONF"] = str(settings)
-        tokens = (None, secrets.token_hex(32))
-        clusters = [stack.enter_context(LoadedCluster.running(
-            args.kvserver, parent=".", tls=bool(token), token=token)) for token in tokens]
-        valkeys = [stack.enter_context(peers.valkey(programs, token)) for token in tokens]
-        rounds: dict[str, list[list[float]]] = {name: [] for name in LOADS}
-        for _ in range(args.rounds):
-            for name, load in LOADS.items():  # The writes make the keys that the reads ask for.
-                rates = [measure_kvserver(each, load, args.seconds) for each in clusters]
-                if not load.has_idempotency_key:
-                    rates += (measure_valkey(programs, each, load, args.seconds)
-                              for each in valkeys)
-                rounds[name].append(rates)
-    print_results(rounds)
+        systems: dict[str, Callable[[Load, float], float]] = {}
+        for name in args.only:
+            token = secrets.token_hex(32) if name.endswith("-tls") else None
+            if name.startswith("kvserver"):
+                cluster = stack.enter_context(LoadedCluster.running(
+                    args.kvserver, parent=".", tls=bool(token), token=token))
+                systems[name] = functools.partial(measure_kvserver, cluster)
+            elif args.valkey:
+                running = stack.enter_context(peers.valkey(Path(args.valkey), token))
+                systems[name] = functools.partial(measure_valkey, Path(args.valkey), running)
+        if not systems:
+            parser.error("Valkey needs the directory of its programs")
+        for measure in systems.values():
+            measure(LOADS["write"], 2)  # Writes the keys that the reads ask for.
+        for title in args.loads:
+            load = LOADS[title]
+            rounds = {name: functools.partial(measure, load, args.seconds)
+                      for name, measure in systems.items()
+                      if name.startswith("kvserver") or not load.has_idempotency_key}
+            if rounds:
+                turns.report(f"{title}, requests/s", turns.take(rounds, args.rounds))
 
 
 if __name__ == "__main__":

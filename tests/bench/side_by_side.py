@@ -4,26 +4,25 @@
     tests/bench/side_by_side.py --kvserver KVSERVER
     tests/bench/side_by_side.py --kvserver NEW --baseline OLD --only kvserver,baseline
 
-In each round every system gets a fresh cluster of three, and wrk loads its leader. The order of the
-systems alternates, so that a drift of the machine affects all. The figures are medians over the
-rounds; CPU time is that of all three nodes. More than 0.1 % errors of kvserver end the bench; such
-a run of another system counts as 0 requests/s. A peer that is not installed is left out.
+Each system is a cluster of three, and wrk loads its leader. The systems take turns, as turns.py
+describes. CPU time is that of all three nodes. More than 0.1 % errors of kvserver end the bench;
+such a run of another system counts as 0 requests/s. A peer that is not installed is left out.
 
 The writes are spread over 100,000 keys, and the reads over 1,000.
 """
 import argparse
 import base64
-import collections
+import contextlib
 import functools
 import json
 import os
 import shutil
-import statistics
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from contextlib import AbstractContextManager
 from typing import NamedTuple
 
 import peers
+import turns
 from loaded import cpu_seconds
 
 LOADS = ("write", "read", "stale read")
@@ -132,69 +131,47 @@ def available_systems(args: argparse.Namespace) -> dict[str, System]:
     return systems
 
 
-def summary(runs: list[Figures]) -> Figures:
-    rate, p50, p99, cpu, _ = map(statistics.median, zip(*runs))
-    return Figures(rate, p50, p99, cpu, sum(run.errors for run in runs))
-
-
-def print_table(title: str, rows: dict[str, Figures]) -> None:
-    print(f"\n{title}\n{'':12} requests/s   p50 ms   p99 ms  CPU us/req  errors")
-    for name, row in rows.items():
-        print(f"  {name:10}{row.rate:11.0f}{row.p50:9.2f}{row.p99:9.2f}{row.cpu:12.0f}"
-              f"{row.errors:8}")
-    others = dict(rows)
-    ours, old = others.pop("kvserver", None), others.pop("baseline", None)
-    best = max((row.rate for row in others.values()), default=0)
-    if ours and best:
-        print(f"  kvserver / best peer: {ours.rate / best:.2f}x")
-    if ours and old and old.rate:
-        print(f"  kvserver / baseline: {ours.rate / old.rate:.2f}x, CPU {ours.cpu / old.cpu:.2f}x")
+def details(runs: Sequence[Figures]) -> str:
+    _, p50, p99, cpu, errors = zip(*runs)
+    return (f"p50 {turns.spread(p50, '.2f')} ms, p99 {turns.spread(p99, '.2f')} ms, "
+            f"CPU {turns.spread(cpu)} us, {sum(errors)} errors")
 
 
 def main() -> None:
-    parser = argparse.ArgumentParser(description=__doc__,
-                                     formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser = turns.parser_for(__doc__)
     parser.add_argument("--kvserver", help="the program; without it only the peers run")
     parser.add_argument("--baseline", help="another kvserver to compare it with")
     parser.add_argument("--value-bytes", type=int, default=128)
-    parser.add_argument("--rounds", type=int, default=3)
-    parser.add_argument("--seconds", type=int, default=5)
     parser.add_argument("--connections", default="1,64,256")
     parser.add_argument("--only", help="names of systems, separated by commas")
-    parser.add_argument("--loads", default=",".join(LOADS))
-    parser.add_argument("--json", help="also write the figures to this file")
+    turns.add_names(parser, "--loads", LOADS)
+    parser.add_argument("--json", help="also write the figures of each round to this file")
     args = parser.parse_args()
     peers.require("wrk")
     systems = available_systems(args)
     names = args.only.split(",") if args.only else list(systems)
     if not names or not set(names) <= set(systems):
         parser.error(f"the available systems are: {', '.join(systems) or 'none'}")
-    loads = args.loads.split(",")
-    if not set(loads) <= set(LOADS):
-        parser.error(f"the loads are: {', '.join(LOADS)}")
-    cases = [(load, int(count)) for load in loads for count in args.connections.split(",")]
+    cases = [(load, int(count)) for load in args.loads for count in args.connections.split(",")]
 
-    runs = collections.defaultdict(list)
-    for round_number in range(args.rounds):
-        for name in reversed(names) if round_number % 2 else names:
-            start, requests = systems[name]
-            with start() as running:
-                warm_up(running, requests["write"])
-                for load, connections in cases:
-                    if load in requests:
-                        keys = WRITTEN_KEYS if load == "write" else READ_KEYS
-                        runs[load, connections, name].append(
-                            wrk(running, requests[load], keys, connections, args.seconds,
-                                may_fail=name != "kvserver"))
-
-    figures = {case: summary(of_case) for case, of_case in runs.items()}
-    for case in cases:
-        print_table("{}, connections: {}".format(*case),
-                    {name: figures[(*case, name)] for name in names if (*case, name) in figures})
+    figures = {}
+    with contextlib.ExitStack() as stack:
+        clusters = {name: stack.enter_context(systems[name].start()) for name in names}
+        for name, running in clusters.items():
+            warm_up(running, systems[name].requests["write"])
+        for load, connections in cases:
+            keys = WRITTEN_KEYS if load == "write" else READ_KEYS
+            runs = turns.take({name: functools.partial(
+                wrk, running, systems[name].requests[load], keys, connections, args.seconds,
+                may_fail=name != "kvserver") for name, running in clusters.items()}, args.rounds)
+            turns.report(f"{load}, connections: {connections}, requests/s",
+                         {name: [run.rate for run in runs[name]] for name in names})
+            for name in names:
+                print(f"  {name:16}{details(runs[name])}")
+                figures[f"{load}|{connections}|{name}"] = [run._asdict() for run in runs[name]]
     if args.json:
         with open(args.json, "w") as file:
-            json.dump({"|".join(map(str, case)): row._asdict() for case, row in figures.items()},
-                      file, indent=1)
+            json.dump(figures, file, indent=1)
 
 
 if __name__ == "__main__":

@@ -1,11 +1,12 @@
 #!/usr/bin/env python3
 """How long the leader is silent when 1,000 clients send the same expensive request at once.
 
-    tests/bench/silence.py build/bench/kvserver/kvserver build/bench/tests/overload/libsends_shim.so
+    tests/bench/silence.py build/bench/kvserver/kvserver \\
+        build/bench/tests/kvserver/overload/libsends_shim.so
 
-It sends the cases of tests/overload with both stores, without and with I/O threads. A silence is
-the processor time of the leader's main thread between two messages to its follower, so it includes
-up to one heartbeat interval of 10 ms. The last line has the longest.
+It sends the cases of tests/kvserver/overload with both stores, without and with I/O threads.
+A silence is the processor time of the leader's main thread between two messages to its follower, so
+it includes up to one heartbeat interval of 10 ms. The last line has the longest.
 
 Elapsed time would include the machine's other processes. The longest silences come from values of
 NUL bytes, because JSON needs six characters for each.

@@ -3,14 +3,16 @@
 
     tests/bench/start_time.py KVSERVER --valkey DIRECTORY_OF_VALKEY
 
-For each of --percents (--snapshot-log-percent), three nodes are filled to --data. A client then
-writes random keys at full speed, in rounds of 24 batches, and about half of the keys evict another.
+For each of --percents (--snapshot-log-percent, or `default` for no such flag), three nodes are
+filled to --data. A client then writes random keys at full speed, in rounds of 24 batches, and about
+half of the keys evict another.
 
     writes   They are measured from one snapshot of a follower to a later one, for at least
              --seconds. The p99 is that of a round. The bytes to disk are the follower's, for each
              byte of keys and values.
-    start    The writes stop when the follower's log has its average length. The follower is killed
-             and started, --starts times. A start ends when /readyz succeeds.
+    start    The writes stop when the follower's log has its average length, which is half the
+             mean distance of those snapshots. The follower is killed and started, --starts times.
+             A start ends when /readyz succeeds.
 
 Valkey gets as many keys and the same kind of writes. It is killed when its append-only file has the
 average length under its default rule, and its start ends when it has loaded that file.
@@ -25,6 +27,7 @@ from collections.abc import Callable, Sequence
 from pathlib import Path
 
 import peers
+import turns
 from full_caches import Batch, Kvserver, Valkey, Writes, wait
 from loaded import LoadedCluster
 from measure import number_in
@@ -33,10 +36,7 @@ from rig.process import Process
 
 SIZES = {"small": [100], "mixed": [int(100 * 160 ** (n / 255)) for n in range(256)]}
 KEY_BYTES = 11
-LIMIT_BYTES_MIN = 64 << 20  # Both systems let a log grow so far, however small the data is.
-# kvserver draws each log's full length L evenly from 1 to 1.5 times the limit. At a random moment,
-# the mean length is E[L²] / 2 E[L].
-KVSERVER_AVERAGE = 19 / 30
+LIMIT_BYTES_MIN = 64 << 20  # Valkey lets its log grow so far, however small the data is.
 
 
 @dataclasses.dataclass
@@ -50,9 +50,8 @@ class Starts:
         return statistics.median(self.seconds)
 
     def __str__(self) -> str:
-        each = " ".join(f"{seconds:.2f}" for seconds in self.seconds)
-        return (f"start {self.median():.2f} s ({each}) with {self.keys:,} keys, a snapshot of "
-                f"{self.snapshot_bytes >> 20:,} MiB and a log of {self.log_bytes >> 20:,} MiB")
+        return (f"start {turns.spread(self.seconds, '.2f')} s with {self.keys:,} keys, a snapshot "
+                f"of {self.snapshot_bytes >> 20:,} MiB and a log of {self.log_bytes >> 20:,} MiB")
 
 
 def time_starts(node: Process, start: Callable[[], None], count: int) -> list[float]:
@@ -89,6 +88,7 @@ class Follower:
         expect(cache.installations() == 0, "the follower has received more than the log")
         self.entry_bytes = self.node.metric("raft_bytes_received_total") / cache.log_position()
         self.write_until_snapshot_after(cache.log_position())
+        self.average_log_bytes = 0.0  # `measure_writes` finds it.
 
     def snapshot(self) -> tuple[int, int]:
         """The last index and the size of the newest snapshot, or zeros."""
@@ -119,13 +119,15 @@ class Follower:
     def measure_writes(self, seconds_min: float) -> str:
         snapshots, disk_bytes = self.node.metric("raft_snapshots_taken_total"), self.disk_bytes()
         self.cache.rounds.clear()
-        begun, written = time.monotonic(), 0
+        begun, written, first_index = time.monotonic(), 0, self.snapshot()[0]
         while time.monotonic() - begun < seconds_min:
             written += self.writes.churn()
         written += self.write_until_snapshot_after(self.snapshot()[0])
         seconds = time.monotonic() - begun
         to_disk = (self.disk_bytes() - disk_bytes) / (written * self.writes.pair_bytes)
         snapshots = self.node.metric("raft_snapshots_taken_total") - snapshots
+        distance = (self.snapshot()[0] - first_index) / max(snapshots, 1)
+        self.average_log_bytes = distance * self.entry_bytes / 2
         expect(self.cache.cluster.leader() is self.cache.nodes[0], "the leader has changed")
         rounds = sorted(self.cache.rounds)
         p50, p99 = (1000 * rounds[int(share * len(rounds))] for share in (0.5, 0.99))
@@ -133,15 +135,12 @@ class Follower:
                 f"{to_disk:.1f} bytes to disk ({seconds:.0f} s; the follower took {snapshots} "
                 f"snapshots and installed {self.cache.installations()})")
 
-    def write_average_log(self, percent: int) -> None:
-        def average() -> float:
-            return KVSERVER_AVERAGE * max(LIMIT_BYTES_MIN, self.snapshot()[1] * percent / 100)
-
+    def write_average_log(self) -> None:
         # At full speed, the log can outgrow its average while the snapshot is still being written.
-        while self.log_bytes() > average() or self.is_taking_snapshot():
+        while self.log_bytes() > self.average_log_bytes or self.is_taking_snapshot():
             self.writes.churn(4)
             wait([self.node], lambda: not self.is_taking_snapshot(), "the snapshot is written")
-        while self.log_bytes() < average():
+        while self.log_bytes() < self.average_log_bytes:
             self.writes.churn(4)
 
     def measure_starts(self, count: int) -> Starts:
@@ -161,14 +160,14 @@ class Follower:
         return Starts(self.cache.keys(), snapshot[1], self.log_bytes(), seconds)
 
 
-def run_kvserver(options: argparse.Namespace, values: str, percent: int) -> Starts:
+def run_kvserver(options: argparse.Namespace, values: str, percent: str) -> Starts:
     name = f"{values} values, kvserver at {percent}"
-    with TimedKvserver.running(options.kvserver, options.data,
-                               f"--snapshot-log-percent={percent}") as cache:
+    flags = [] if percent == "default" else [f"--snapshot-log-percent={percent}"]
+    with TimedKvserver.running(options.kvserver, options.data, *flags) as cache:
         assert isinstance(cache, TimedKvserver)
         follower = Follower(cache, SIZES[values])
         print(f"{name}: {follower.measure_writes(options.seconds)}", flush=True)
-        follower.write_average_log(percent)
+        follower.write_average_log()
         starts = follower.measure_starts(options.starts)
     print(f"{name}: {starts}", flush=True)
     return starts
@@ -220,7 +219,7 @@ def parse_options() -> argparse.Namespace:
     parser.add_argument("--data", type=int, default=1024, metavar="MIB")
     parser.add_argument("--values", nargs="+", choices=list(SIZES), default=list(SIZES),
                         help="small values have 100 bytes, and mixed ones 100 to 16,000")
-    parser.add_argument("--percents", nargs="+", type=int, default=[100, 25], metavar="N")
+    parser.add_argument("--percents", nargs="+", default=["default", "100"], metavar="N")
     parser.add_argument("--seconds", type=float, default=60)
     parser.add_argument("--starts", type=int, default=3)
     options = parser.parse_args()
