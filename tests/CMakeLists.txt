@@ -1,6 +1,6 @@
-# Every folder here has tests of its own and calls raft_test for them.
+# Each folder one or two levels below this one has tests of its own, and calls raft_test for them.
 
-set(LIBRAFT_TEST_FOLDERS "" CACHE STRING "Only these folders of tests; empty: all")
+set(LIBRAFT_TEST_FOLDERS "" CACHE STRING "Only these folders, such as libraft/core; empty: all")
 set(LIBRAFT_TEST_ALSO "" CACHE STRING "Other build trees, whose tests ctest runs together with ours")
 set(LIBRAFT_TEST_SERVERS "" CACHE STRING
     "Other build trees, with whose servers the process tests run too")
@@ -29,7 +29,7 @@ include(${CMAKE_CURRENT_SOURCE_DIR}/support/emulation.cmake)
 
 # Catch's main is compiled once, and so is its header, which takes longer to read than most tests.
 add_library(catch_main STATIC support/catch_main.cpp support/catch_header.cpp)
-target_include_directories(catch_main PUBLIC ${CMAKE_CURRENT_SOURCE_DIR})
+target_include_directories(catch_main PUBLIC ${PROJECT_SOURCE_DIR})
 target_link_libraries(catch_main PRIVATE libraft_flags test_flags)
 if(Catch2_VERSION VERSION_GREATER_EQUAL 3)  # It has its main in a library, and no catch.hpp.
   target_link_libraries(catch_main PUBLIC Catch2::Catch2WithMain)
@@ -144,16 +144,18 @@ function(raft_test name)
   raft_register(${name} ${ARGN} COMMAND ${name})
 endfunction()
 
-set(last_release 19022d5)  # The last entry of compat/releases.py.
+set(last_release 19022d5)  # The last entry of release/compat/releases.py.
 
 set(folders ${LIBRAFT_TEST_FOLDERS})
 if(NOT folders)
-  file(GLOB folders LIST_DIRECTORIES true RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} CONFIGURE_DEPENDS *)
+  file(GLOB folders RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} CONFIGURE_DEPENDS
+    */CMakeLists.txt */*/CMakeLists.txt)
+  list(TRANSFORM folders REPLACE "/CMakeLists.txt$" "")
+  list(SORT folders)
+  list(REMOVE_ITEM folders simulation/raft-sim)  # The top of the project adds it.
 endif()
 foreach(folder ${folders})
-  if(EXISTS ${CMAKE_CURRENT_SOURCE_DIR}/${folder}/CMakeLists.txt)
-    add_subdirectory(${folder})
-  endif()
+  add_subdirectory(${folder})
 endforeach()
 
 # One ctest run, and one summary, over all trees.

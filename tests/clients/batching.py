@@ -9,7 +9,7 @@ import threading
 from unittest import mock
 from urllib.parse import quote
 
-from common import run, same
+from common import eventually, run, same
 from front import Exchange, Front
 from rig.checks import PATIENCE, expect, run_cases
 from rig.cluster import Cluster
@@ -23,8 +23,8 @@ from cache import AsyncCache, Cache, _query_parts, _query_text  # noqa: E402
 VALUES = {"py/a": b"1", "py/empty": b"", b"py/\xff &": b"\xff"}
 
 
-def batching(url):
-    return AsyncCache(url, batch_reads=True, patience=0, timeout=PATIENCE)
+def batching(url, **settings):
+    return AsyncCache(url, patience=0, timeout=PATIENCE, **settings)
 
 
 def read(cache, *keys):
@@ -58,18 +58,66 @@ def keys_are_quoted_and_divided_as_with_urllib(node):
             expect(not following or not fits(part + following[:1]), "a query ends too early")
 
 
-def reads_share_a_request_only_with_the_option(node):
-    keys, values = [*VALUES, "py/absent"], [*VALUES.values(), None]
+def requests_for(front, cache, keys, values):
+    before = len(front.requests)
+    same(read(cache, *keys), values)
+    return len(front.requests) - before
+
+
+def reads_share_a_request_unless_that_is_turned_off(node):
+    keys, values = [*VALUES, "py/absent"] * 50, [*VALUES.values(), None] * 50
     with Front(node) as front:
-        same(read(batching(front.url), *keys * 50), values * 50)
-        same(len(front.requests), 2)
-        same(read(AsyncCache(front.url, timeout=PATIENCE), *keys), values)
-        same(len(front.requests), 2 + len(keys))
+        same([requests_for(front, batching(front.url, **settings), keys, values)
+              for settings in ({}, {"batch_reads": True}, {"batch_reads": False})], [2, 2, 200])
+
+
+def reads_go_alone_while_values_are_large(node):
+    page = random.randbytes(100_000)
+    Cache(node.http, patience=PATIENCE).set("py/page", page)
+    small, large = (["py/a"] * 4, [b"1"] * 4), (["py/page"] * 4, [page] * 4)
+    with Front(node) as front:
+        cache = batching(front.url)
+        same(read(cache, "py/page"), [page])  # A lone read does not count.
+        same([requests_for(front, cache, *each) for each in (small, large, large, small, large)],
+             [1, 1, 4, 4, 4])
+        same([requests_for(front, cache, *small) for _ in range(20)][-2:], [1, 1])
+
+
+def reads_share_again_after_many_lone_ones(node):
+    with Front(node) as front:
+        cache = batching(front.url)
+        for _ in range(20):
+            same(read(cache, "py/a"), [b"1"])
+        first, second = (requests_for(front, cache, ["py/a"] * 99, [b"1"] * 99) for _ in range(2))
+        expect(1 < first < 50, f"{first} requests, but only the first read should not wait")
+        same(second, 1)
+
+
+def values_that_fit_into_no_response_are_read(node):
+    value = random.randbytes(200_000)
+    Cache(node.http, patience=PATIENCE).set("py/large", value)
+    same(set(read(batching(node.http), *["py/large"] * 127)), {value})
 
 
 def a_bad_key_fails_no_other_read(node):
     same(read(batching(node.http), "py/a", "", "k" * 5000, 5, "py/a"),
          [b"1", 400, 414, TypeError, b"1"])
+
+
+def a_forbidden_key_fails_no_other_read(node):
+    token = os.urandom(16).hex()
+    with scratch() as folder:
+        (folder / "tokens").touch(0o600)
+        (folder / "tokens").write_text(f"write {token} prefix=shop/\n")
+        with Cluster(node.binary, folder, ["--token-file=tokens"], size=1) as cluster:
+            (guarded,) = cluster.nodes
+            guarded.token = token
+            cluster.found()
+            Cache(guarded.http, token=token, patience=PATIENCE).set("shop/a", "1")
+            with Front(guarded) as front:
+                cache = batching(front.url, token=token)
+                same(requests_for(front, cache, ["shop/a", "shop/b"], [b"1", None]), 1)
+                same(read(cache, "shop/a", "other", "shop/b"), [b"1", 403, None])
 
 
 def a_failure_reaches_each_read(node):
@@ -117,6 +165,30 @@ def a_cancellation_ends_no_other_read(node):
         same(["absent" in each.path for each in front.requests], [False, True])
 
 
+def a_timeout_of_one_read_ends_no_other(node):
+    may_answer = threading.Event()
+
+    async def use(cache):
+        hasty, other = (asyncio.ensure_future(cache.get("py/a")) for _ in range(2))
+        await asyncio.to_thread(eventually, lambda: front.requests)
+        (outcome,) = await asyncio.gather(asyncio.wait_for(hasty, 0.01), return_exceptions=True)
+        may_answer.set()
+        same((type(outcome), await other, len(front.requests)), (asyncio.TimeoutError, b"1", 1))
+
+    with Front(node, lambda exchange: may_answer.wait(PATIENCE) and exchange.relay()) as front:
+        asyncio.run(use(batching(front.url)))
+
+
+def a_silent_node_costs_shared_reads_one_timeout(node):
+    has_ended = threading.Event()
+    with Front(node, lambda exchange: has_ended.wait(PATIENCE)) as front:
+        cache = AsyncCache(front.url, patience=0, timeout=0.1)
+        same(read(cache, "a", "b", "c"), [0] * 3)
+        has_ended.set()
+        expect(eventually(lambda: front.requests), "no request has arrived")
+        same([each.path.count("key=") for each in front.requests], [3])
+
+
 def a_waiting_request_is_cancelled_with_its_last_read(node):
     may_answer, errors = threading.Event(), []
 
@@ -133,7 +205,7 @@ def a_waiting_request_is_cancelled_with_its_last_read(node):
         same(await cache.get("py/a"), b"1")
 
     with Front(node, lambda exchange: may_answer.wait(PATIENCE) and exchange.relay()) as front:
-        asyncio.run(use(AsyncCache(front.url, batch_reads=True, timeout=PATIENCE)))
+        asyncio.run(use(AsyncCache(front.url, timeout=PATIENCE)))
         expect(len(front.requests) <= 65 and not errors, f"{len(front.requests)} sent, {errors}")
 
 
@@ -156,8 +228,12 @@ def javascript_batches_its_writes(node):
     run(node.folder, "node", HERE / "batching.mjs", node.http)
 
 
-CASES = [keys_are_quoted_and_divided_as_with_urllib, reads_share_a_request_only_with_the_option,
-         a_bad_key_fails_no_other_read, a_failure_reaches_each_read,
+CASES = [keys_are_quoted_and_divided_as_with_urllib,
+         reads_share_a_request_unless_that_is_turned_off, reads_go_alone_while_values_are_large,
+         reads_share_again_after_many_lone_ones, values_that_fit_into_no_response_are_read,
+         a_bad_key_fails_no_other_read, a_forbidden_key_fails_no_other_read,
+         a_failure_reaches_each_read, a_timeout_of_one_read_ends_no_other,
+         a_silent_node_costs_shared_reads_one_timeout,
          a_read_after_a_write_joins_no_earlier_request, a_cancellation_ends_no_other_read,
          a_waiting_request_is_cancelled_with_its_last_read,
          event_loops_share_a_cache, an_override_sees_each_read, javascript_batches_its_writes]

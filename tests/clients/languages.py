@@ -413,6 +413,23 @@ def a_near_cache_keeps_only_what_its_watch_covers(node: Node) -> None:
             same(near.get("outside"), value)
 
 
+def a_dropped_near_cache_ends_its_watch(node: Node) -> None:
+    began, has_ended = threading.Event(), threading.Event()
+
+    def relay(exchange):
+        response = exchange.forward()
+        exchange.begin(response.status, dict(response.headers))
+        began.set()
+        exchange.rfile.read()  # It returns when the client closes the connection.
+        has_ended.set()
+
+    with Front(node, relay) as front:
+        near = NearCache("dropped/", front.url)
+        expect(began.wait(PATIENCE), "the watch does not begin")
+        del near
+        expect(has_ended.wait(PATIENCE), "the watch stays open")
+
+
 def a_signal_handler_may_read_through_a_near_cache(node: Node) -> None:
     def read_in_a_handler():
         values, near = [], NearCache("", node.http, patience=PATIENCE)
@@ -638,6 +655,7 @@ CASES = [
     durations_may_be_timedeltas,
     a_ttl_of_zero_is_refused_in_each_call,
     a_near_cache_keeps_only_what_its_watch_covers,
+    a_dropped_near_cache_ends_its_watch,
     a_signal_handler_may_read_through_a_near_cache,
     a_write_without_a_name_is_not_repeated,
     a_cluster_change_is_repeated_only_if_that_is_harmless,

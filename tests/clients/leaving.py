@@ -53,7 +53,7 @@ def a_cancelled_call_begins_no_further_attempt(node):
         exchange.bad_gateway()
 
     async def use(call):
-        cache = patient(front.url, batch_reads=True)
+        cache = patient(front.url)
         await cancel_when(lambda: front.requests, call(cache))
         await asyncio.sleep(0.01)
         is_cancelled.set()
@@ -177,7 +177,7 @@ def a_waiter_takes_over_from_a_hung_computation(node):
 
 def during_an_outage_the_wait_for_a_thread_counts_towards_the_patience(node):
     async def use():
-        reads = asyncio.gather(*(cache.get("a") for _ in range(65)), return_exceptions=True)
+        reads = asyncio.gather(*(call("a") for _ in range(count)), return_exceptions=True)
         await until(lambda: len(patiences) == 64, "all threads are busy")
         may_fail.set()
         await reads
@@ -187,11 +187,13 @@ def during_an_outage_the_wait_for_a_thread_counts_towards_the_patience(node):
         may_fail.wait(PATIENCE)
         raise OSError
 
-    cache, patiences, may_fail = patient(node.http), [], threading.Event()
-    with mock.patch.object(cache.cache._pool().breaker, "outage_at"), \
-            mock.patch.object(cache.cache, "_retry", retry):
-        asyncio.run(use())
-    same([patiences[:64], patiences[64] < PATIENCE], [[PATIENCE] * 64, True])
+    cache = patient(node.http)
+    for call, count in [(cache.entry, 65), (cache.get, 65 * 127)]:  # 127 reads share a request.
+        patiences, may_fail = [], threading.Event()
+        with mock.patch.object(cache.cache._pool().breaker, "outage_at"), \
+                mock.patch.object(cache.cache, "_retry", retry):
+            asyncio.run(use())
+        same([patiences[:64], patiences[64] < PATIENCE], [[PATIENCE] * 64, True])
 
 
 CASES = [a_cancelled_call_begins_no_further_attempt,

@@ -220,7 +220,7 @@ def acquire_needs_no_long_poll(node):
 
 def a_lock_waits_in_no_queue(node):
     async def use(cache):
-        reads = asyncio.gather(*(cache.get("queued") for _ in range(100)))
+        reads = asyncio.gather(*(cache.entry("queued") for _ in range(100)))
         expect(await asyncio.to_thread(eventually, lambda: len(front.requests) == 64), "no queue")
         with Lock(cache.cache, "queue") as lock:
             lock.renew()
@@ -309,6 +309,18 @@ def the_manual_elects_a_leader_and_registers_a_service(node):
     asyncio.run(register(patient(node.http, kind=AsyncCache)))
 
 
+def the_readme_writes_under_a_lock(node):
+    page = (CLIENTS.parents[1] / "README.md").read_text().partition("## Take a lock")[2]
+    block = page.partition("```python")[2].partition("```")[0]
+    for port in (6000, 6001, 6002):
+        block = block.replace(f'"localhost:{port}"', repr(node.http))
+    package = mock.Mock(Cache=patient, Lock=Lock)
+    with mock.patch.dict(sys.modules, kvserver_client=package):
+        exec(block, {})
+    same(patient(node.http).get_many(["report", "lock/report"]),
+         [b"made by one client at a time", None])
+
+
 def a_cancelled_task_leaves_no_lock_behind(node):
     def answer_after_the_cancellation(exchange):
         has_arrived.set()
@@ -346,7 +358,8 @@ CASES = [a_block_renews_its_lock_and_a_bare_acquire_does_not,
          a_short_timeout_gets_past_a_hung_node,
          a_lock_waits_in_no_queue, a_holder_registers_its_address_and_writes_with_a_ttl,
          a_block_holds_up_no_exit_and_a_child_renews_nothing, tasks_share_a_lock_and_a_rate_limit,
-         the_manual_elects_a_leader_and_registers_a_service, a_cancelled_task_leaves_no_lock_behind]
+         the_manual_elects_a_leader_and_registers_a_service, the_readme_writes_under_a_lock,
+         a_cancelled_task_leaves_no_lock_behind]
 
 
 def main(kvserver, *only):

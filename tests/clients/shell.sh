@@ -81,3 +81,46 @@ printf '%s\n' 'header = "Authorization: Bearer old"' 'header = "X-KV-TTL: 0.001"
 CURL_HOME=curl KV_TOKEN=new cache_set sh/brief value
 while cache_get sh/brief >/dev/null; do sleep 0.05; done
 same "$status" 404
+
+# The writes of one shell share a name, so only the first one needs an opening.
+curl() {
+  echo "$*" >>requests
+  command curl "$@"
+}
+cache_set sh/count 0
+: >requests
+for _ in 1 2 3; do cache_incr sh/count >/dev/null; done
+same "$(grep -c -e -X requests)" 3
+
+# A subshell, a child process and a trap never repeat a number, which would lose an increment.
+same "$(cache_incr sh/count)" 4
+cache_incr sh/count >/dev/null &
+(
+  set -a
+  nodes=$1
+  cache_incr sh/count >/dev/null
+  export -f send
+  bash -c 'send POST sh/count op=incr'
+  cache_incr sh/count >/dev/null
+)
+wait $!
+# shellcheck disable=SC2317  # The client calls it.
+curl() {
+  if mkdir signalled 2>/dev/null; then kill -USR1 $$; fi
+  command curl "$@"
+}
+trap 'cache_incr sh/count' USR1
+cache_incr sh/count >/dev/null
+same "$(cache_get sh/count)" 10
+
+# A name that the cluster has forgotten is replaced, unless the write may have been applied.
+unset -f curl
+cache_idle_name[2]=forgotten:7
+cache_incr sh/count >/dev/null
+curl() {
+  if mkdir lost 2>/dev/null; then printf '\n000,99' && return 56; fi
+  command curl "$@"
+}
+cache_idle_name[2]=forgotten:7
+refused cache_incr sh/count
+same "$status $applied $(cache_get sh/count)" '409 unknown 11'

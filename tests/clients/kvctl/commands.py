@@ -19,7 +19,7 @@ from rig.ports import HOST, take_ports
 from rig.process import scratch
 from rig.tls import tls_flags
 
-ROOT = pathlib.Path(__file__).resolve().parents[2]
+ROOT = pathlib.Path(__file__).resolve().parents[3]
 ADMIN, SHOP = "9d1c5e0b7a3f4862c1d0", "5f1c9a7e3b6d2840a7e9"
 ALL_BYTES = bytes(range(256))
 HEALTHY = f"status --wait={PATIENCE}"

@@ -17,7 +17,7 @@ from rig.node import path_of
 from rig.ports import HOST
 from rig.process import scratch
 
-MANUAL = pathlib.Path(__file__).resolve().parents[2] / "docs/server"
+MANUAL = pathlib.Path(__file__).resolve().parents[3] / "docs/server"
 IMPORT = f"import --timeout={PATIENCE}"
 VALUE_MAX, TTL_MAX = 4 << 20, 100 * 365 * 86400
 
@@ -56,7 +56,7 @@ def the_manual_names_the_largest_keys(kvctl):
                                 line(f"b:{n}", "v" * 100 * n, ttl=3600) +
                                 line(f"c:{n}", "v" * 100 * n, ttl=3600, pin=True)
                                 for n in range(12)))
-    largest = block_with("operations.md", "kvctl list --keys")
+    largest = block_with("troubleshooting.md", "kvctl list --keys")
     run_manual(kvctl, "kvctl() { return 4; }" + largest, code=4)
     shown = run_manual(kvctl, largest).decode().splitlines()
     same([(row.split()[0], json.loads(row.split(" ", 2)[2])["key"]) for row in shown],

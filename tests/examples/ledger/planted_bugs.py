@@ -15,7 +15,7 @@ from typing import NamedTuple
 
 from rig.checks import Wrong, expect
 
-ROOT = Path(__file__).resolve().parents[2]
+ROOT = Path(__file__).resolve().parents[3]
 EXAMPLE = ROOT / "libraft/examples/ledger"
 
 PRELUDE = """#include <cstdlib>

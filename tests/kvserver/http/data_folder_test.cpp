@@ -1,5 +1,5 @@
 // The data directory before anything is in it.
-#include "kvserver/process/data_folder.hpp"
+#include "kvserver/daemon/data_folder.hpp"
 
 #include <sys/stat.h>
 
@@ -7,7 +7,7 @@
 #include <filesystem>
 #include <fstream>
 
-#include "kvserver/process/exit_code.hpp"
+#include "kvserver/config/exit_code.hpp"
 
 namespace kv::data_folder_cases {
 
@@ -25,19 +25,36 @@ TEST_CASE("a directory that was in use for something else gets a warning", "[htt
   const auto temporary = TemporaryFolder::make();
   REQUIRE(temporary);
   const std::string path = (*temporary)->path();
-  CHECK(content_of(path) == FolderContent::nothing);
-  CHECK(content_of(path + "/absent/below") == FolderContent::nothing);
+  CHECK(node_files(path).used_names().empty());
+  CHECK(node_files(path + "/absent/below").used_names().empty());
   // What a new volume has.
   fs::create_directory(path + "/lost+found");
-  CHECK(content_of(path) == FolderContent::nothing);
+  CHECK(node_files(path).used_names().empty());
   CHECK_FALSE(prepare_data_folder(path));
   std::ofstream(path + "/holiday.jpg") << "x";
   CHECK_FALSE(prepare_data_folder(path));
   CHECK_THAT(prepare_data_folder(path).text, Catch::Contains("files that are not a node's"));
   // Beside data it is none of our business.
-  fs::create_directory(path + "/log");
-  CHECK(content_of(path) == FolderContent::data);
+  std::ofstream(path + "/identity") << "x";
+  CHECK(node_files(path).has_data());
   CHECK_FALSE(prepare_data_folder(path));
+  CHECK(prepare_data_folder(path).text.empty());
+}
+
+// Catches a start that takes a prepared volume for a node, or a node's last file for nothing.
+TEST_CASE("a directory has data if a file of the node is in it", "[http][data]") {
+  const auto temporary = TemporaryFolder::make();
+  REQUIRE(temporary);
+  const fs::path data = (*temporary)->path();
+  for (const char* name : {"log/lost+found", "snapshots", "kv/.Trash-0", "replaced-1/log/x"}) {
+    fs::create_directories(data / name);
+  }
+  for (const char* name : {"LOCK", "log/reserve", ".keep"}) std::ofstream(data / name) << "x";
+  CHECK(node_files(data).used_names().empty());
+  const char* const file =
+      GENERATE("identity", "log/CURRENT", "snapshots/1.snap", "kv/CURRENT", "kv.required");
+  std::ofstream(data / file) << "x";
+  CHECK(node_files(data).has_data());
 }
 
 // A link stands for a mount point. Catches a new log that leaves its disk.
@@ -51,15 +68,16 @@ TEST_CASE("files on a disk of their own are moved aside on that disk", "[http][d
   std::ofstream(disk / "reserve") << "a copy would keep this room from the next node";
   fs::create_directory(data);
   fs::create_directory_symlink(disk, data / linked);
-  for (const std::string kept : {"replaced-1", "replaced-2"}) {
-    CHECK(content_of(data) == FolderContent::nothing);
+  for (const std::string label : {"1", "2"}) {
+    const std::string kept = "replaced-" + label;
+    CHECK(node_files(data).used_names().empty());
     std::ofstream(data / "identity") << kept;
     for (const char* name : {"log", "snapshots", "kv"}) {
       fs::create_directories(data / name / "damaged");
       std::ofstream(data / name / "CURRENT") << kept;
     }
-    REQUIRE_FALSE(check_move(data));
-    REQUIRE_FALSE(move_node_files(data, data / kept));
+    REQUIRE(node_files(data).check_set_aside());
+    REQUIRE(node_files(data).set_aside(label).value() == data / kept);
     CHECK(fs::is_symlink(data / linked));
     CHECK(fs::equivalent(data / kept / linked, disk / kept));
     for (const char* name : {"identity", "log/CURRENT", "snapshots/CURRENT", "kv/damaged"}) {
@@ -79,9 +97,9 @@ TEST_CASE("a link to a disk that is not mounted is not moved aside", "[http][dat
   REQUIRE(temporary);
   const std::string data = (*temporary)->path();
   fs::create_directory_symlink(data + "/.unmounted/log", data + "/log");
-  const Failure failure = check_move(data);
-  CHECK(failure.exit_code == exit_code::cannot_create);
-  CHECK_THAT(failure.text, Catch::Contains(data + "/log leads nowhere"));
+  const auto movable = node_files(data).check_set_aside();
+  REQUIRE(movable.code() == raft::Errc::storage_failed);
+  CHECK_THAT(movable.error().detail, Catch::Contains(data + "/log leads nowhere"));
 }
 
 TEST_CASE("a file in the way is named", "[http][data]") {

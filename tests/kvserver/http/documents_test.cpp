@@ -4,8 +4,8 @@
 #include <boost/json/parse.hpp>
 #include <catch2/catch.hpp>
 
-#include "kvserver/process/caretaker.hpp"
-#include "kvserver/process/find_cluster.hpp"
+#include "kvserver/daemon/caretaker.hpp"
+#include "kvserver/daemon/find_cluster.hpp"
 
 namespace kv::documents_cases {
 namespace {
@@ -34,11 +34,8 @@ Facts facts_of_leader() {
   facts.status.last_index = {100};
   facts.status.membership = {{5}, membership};
   facts.status.is_member = true;
-  raft::PeerStatus peer;
-  peer.id = {2};
-  peer.match = {97};
-  peer.since_contact = std::chrono::milliseconds(12);
-  facts.status.peers = {peer};
+  const raft::Replication peer{.match = {97}, .since_contact = std::chrono::milliseconds(12)};
+  facts.status.members = {{.id = {1}}, {.id = {2}, .replication = peer}, {.id = {3}}};
   facts.identity = {{1}, {1, 1}, {0xabc, 0xdef}, {4}};
   return facts;
 }
@@ -70,7 +67,9 @@ TEST_CASE("the documents name the versions of the cluster and its members", "[ht
   Facts facts = facts_of_leader();
   const raft::ClusterVersion newest{2, 2};
   const raft::ClusterVersion first{1, 1};
-  facts.status.member_versions = {{{1}, newest, first}, {{2}, first, first}, {{3}}};
+  facts.status.members = {{.id = {1}, .newest = newest, .accepted = first},
+                          {.id = {2}, .newest = first, .accepted = first},
+                          {.id = {3}}};
   facts.status.version_waits_for = "node 2 runs version 1";
   const auto status = json(status_document(facts));
   CHECK(status.at("cluster_version") == 1);
@@ -93,7 +92,7 @@ TEST_CASE("a voter that hangs with an open connection is not reached", "[http][d
   Facts facts = facts_of_leader();
   facts.status.voters_reached = 2;
   CHECK(json(status_document(facts)).at("voters_reached") == 2);
-  facts.status.peers[0].since_contact = std::chrono::seconds(60);
+  facts.status.members[1].state = raft::MemberState::silent;
   const auto body = json(status_document(facts));
   CHECK(body.at("voters_reached") == 1);
   CHECK(body.at("silent").at(0) == 2);
@@ -102,9 +101,8 @@ TEST_CASE("a voter that hangs with an open connection is not reached", "[http][d
 TEST_CASE("a follower does not count a voter that hangs as reached", "[http][documents]") {
   Facts facts = facts_of_leader();
   facts.status.role = raft::RoleNow::follower;
-  facts.status.peers.clear();
   facts.status.voters_reached = 2;
-  facts.status.member_versions = {{{1}}, {{2}, {}, {}, true}};
+  facts.status.members = {{{1}}, {{2}, raft::MemberState::silent}};
   const auto body = json(status_document(facts));
   CHECK(body.at("voters_reached") == 1);
   CHECK(body.at("silent").at(0) == 2);
@@ -133,36 +131,31 @@ TEST_CASE("a node that heals says what it waits for", "[http][documents]") {
   Facts facts = facts_of_leader();
   facts.status.damage = raft::Error{
       raft::Errc::corrupt, "/secret/7.sst is bad; waiting for space: /secret/x: the disk is full"};
+  facts.status.healing_step = "waiting for space: /secret/x: the disk is full";
   const std::string step = "waiting for space: a file: the disk is full";
   CHECK(json(status_document(facts)).at("healing") == step.c_str());
   CHECK_THAT(ready_document(facts).body, Catch::Contains("[-]storage healing: " + step + "\n"));
 }
 
-TEST_CASE("each member is shown with the worst that is known of it", "[http][documents]") {
+TEST_CASE("the documents and the metrics show the state of each member", "[http][documents]") {
   Facts facts = facts_of_leader();
-  facts.transport.peers.clear();
-  facts.status.member_versions = {{.id = {2}}};
+  raft::MemberStatus& second = facts.status.members[1];
   const auto shown = [&] { return json(cluster_document(facts)).at("members").at(1); };
-  const auto check_state = [&](const std::string& state) {
+  const auto check_state = [&](raft::MemberState value, const std::string& state) {
+    second.state = value;
     CHECK(shown().at("health") == state.c_str());
     CHECK_THAT(metrics_text(facts, {}),
                Catch::Contains(R"(raft_member_health{peer="2",state=")" + state + "\"} 1\n"));
   };
   CHECK_FALSE(shown().as_object().contains("health"));
-  raft::MemberHealth& health = facts.status.member_versions[0].health.emplace(raft::MemberHealth{});
-  health.sync_time = std::chrono::milliseconds(200);
+  second.health = raft::MemberHealth{.sync_time = std::chrono::milliseconds(200)};
   CHECK(shown().at("sync_us") == 200'000);
-  check_state("ok");
-  health.is_slow = true;
-  check_state("slow");
-  health.is_short = true;
-  check_state("storage_full");
-  health.is_restoring = true;
-  check_state("restoring");
-  health.is_healing = true;
-  check_state("healing");
-  facts.status.peers.at(0).since_contact = std::chrono::seconds(4);
-  check_state("silent");
+  check_state(raft::MemberState::ok, "ok");
+  check_state(raft::MemberState::slow, "slow");
+  check_state(raft::MemberState::storage_full, "storage_full");
+  check_state(raft::MemberState::restoring, "restoring");
+  check_state(raft::MemberState::healing, "healing");
+  check_state(raft::MemberState::silent, "silent");
 
   CHECK_THAT(metrics_text(facts, {}), Catch::Contains("raft_comparison_absent{peer=\"2\"} 0\n"));
   facts.status.comparison = {{80}, raft::StateComparison::Verdict::equal, {}, {{2}}};

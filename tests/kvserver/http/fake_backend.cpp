@@ -1,4 +1,4 @@
-#include "http/fake_backend.hpp"
+#include "tests/kvserver/http/fake_backend.hpp"
 
 #include <boost/asio/as_tuple.hpp>
 #include <boost/asio/deferred.hpp>
@@ -58,6 +58,9 @@ void FakeBackend::release_newest() {
 kv::Backend::Task<raft::Applied> FakeBackend::propose(kv::Bytes command,
                                                       raft::ProposeOptions with) {
   if (is_starting) co_return raft::Errc::no_leader;
+  const auto needed = store_->machine().known_commands().version_of(command);
+  if (!needed) co_return raft::Errc::invalid_argument;
+  with.machine_version = std::max(with.machine_version, *needed);
   if (with.machine_version > state.version.machine) co_return raft::Errc::version_too_old;
   const auto session = std::pair(with.session.client, with.session.sequence);
   commands.push_back(command);

@@ -13,7 +13,7 @@
 #include <vector>
 
 #include "kvserver/cache/backend.hpp"
-#include "kvserver/kv/command.hpp"
+#include "kvserver/store/command.hpp"
 
 namespace http_test {
 
@@ -77,7 +77,7 @@ class FakeBackend final : public kv::Backend {
   std::size_t held() const { return held_.size(); }
 
   boost::asio::any_io_executor executor() const override { return context_.get_executor(); }
-  boost::asio::thread_pool& readers() override { return readers_; }
+  kv::ThreadPool& readers() override { return readers_; }
   kv::Position position() const override { return where; }
   std::string client_address(raft::NodeId id) const override;
   kv::Store& store() override { return *store_; }
@@ -110,7 +110,7 @@ class FakeBackend final : public kv::Backend {
   std::unique_ptr<kv::Store> store_ = kv::Store::in_memory(std::size_t{1} << 20);
   std::deque<std::shared_ptr<boost::asio::steady_timer>> held_;           // They never expire.
   std::map<std::pair<raft::Bytes, std::uint64_t>, raft::Bytes> replies_;  // By session.
-  boost::asio::thread_pool readers_{1};
+  kv::ThreadPool readers_{1};
 };
 
 }  // namespace http_test

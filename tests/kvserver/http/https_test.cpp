@@ -13,9 +13,9 @@
 #include <fstream>
 #include <optional>
 
-#include "http/server_fixture.hpp"
 #include "kvserver/http/client.hpp"
-#include "support/certificates.hpp"
+#include "tests/kvserver/http/server_fixture.hpp"
+#include "tests/support/certificates.hpp"
 
 namespace http_test::https_cases {
 namespace {
@@ -91,7 +91,7 @@ TEST_CASE("a server with TLS answers whole replies and nothing else", "[http][tl
   ServerFixture f({}, {}, GENERATE(0U, 2U));
   const std::string large(std::size_t{1} << 20, 'v');
   f.backend.put("k", large);
-  f.server->set_tls(*kv::read_server_tls(files.certificate, files.key));
+  f.server->set_tls(kv::server_tls(*raft::read_tls(files)));
   const kv::HttpTls trust = kv::read_client_tls(files.authority)->context;
 
   TlsClient client(f, trust);
@@ -120,23 +120,13 @@ TEST_CASE("a new certificate is shown to new clients only", "[http][tls][S03]") 
   const raft::TlsFiles before = old.issue("node");
   const raft::TlsFiles after = next.issue("node");
   ServerFixture f({}, {}, GENERATE(0U, 2U));
-  f.server->set_tls(*kv::read_server_tls(before.certificate, before.key));
+  f.server->set_tls(kv::server_tls(*raft::read_tls(before)));
   TlsClient first(f, kv::read_client_tls(before.authority)->context);
-  f.server->set_tls(*kv::read_server_tls(after.certificate, after.key));
+  f.server->set_tls(kv::server_tls(*raft::read_tls(after)));
   TlsClient second(f, kv::read_client_tls(after.authority)->context);
   CHECK_FALSE(second.error);
   first.send(get("/livez"));
   CHECK(first.receive(12) == "HTTP/1.1 200");
-  CHECK(kv::read_server_tls(before.certificate, after.key).error().detail.find(after.key) !=
-        std::string::npos);
-}
-
-TEST_CASE("a certificate with which no handshake works is refused", "[http][tls]") {
-  const test::Authority authority;
-  const raft::TlsFiles files = authority.issue("node", std::chrono::hours(1), "secp256k1");
-  const auto read = kv::read_server_tls(files.certificate, files.key);
-  REQUIRE_FALSE(read);
-  CHECK_THAT(read.error().detail, Catch::Contains("no handshake works"));
 }
 
 // Would show a token to any server with a certificate that the system trusts, for any
@@ -150,7 +140,7 @@ TEST_CASE("a client without an authority of its own wants the server's name in t
   const bool is_right = GENERATE(true, false);
   const raft::TlsFiles files = authority.issue(is_right ? "localhost" : "another");
   ServerFixture f;
-  f.server->set_tls(*kv::read_server_tls(files.certificate, files.key));
+  f.server->set_tls(kv::server_tls(*raft::read_tls(files)));
   CHECK(is_answered(f, "localhost", tls) == is_right);
   CHECK(is_answered(f, "localhost", *kv::read_client_tls(authority.file())));
 }
@@ -163,7 +153,7 @@ TEST_CASE("a client trusts an intermediate authority, and no other one of its ro
   const test::Authority another(std::chrono::hours(24), &root);
   const raft::TlsFiles files = ours.issue("node");
   ServerFixture f;
-  f.server->set_tls(*kv::read_server_tls(files.certificate, files.key, files.authority));
+  f.server->set_tls(kv::server_tls(*raft::read_tls(files)));
   CHECK(is_answered(f, "127.0.0.1", *kv::read_client_tls(ours.file())));
   CHECK_FALSE(is_answered(f, "127.0.0.1", *kv::read_client_tls(another.file())));
 }
@@ -171,7 +161,7 @@ TEST_CASE("a client trusts an intermediate authority, and no other one of its ro
 TEST_CASE("a client sends a host name as the server's name, and no address", "[http][tls]") {
   const test::Authority authority;
   const raft::TlsFiles files = authority.issue("node");
-  const kv::HttpTls server = *kv::read_server_tls(files.certificate, files.key);
+  const kv::HttpTls server = kv::server_tls(*raft::read_tls(files));
   std::string sent;
   const auto note_name = +[](SSL* session, void* name) {
     const char* const text = ::SSL_get_servername(session, TLSEXT_NAMETYPE_host_name);
@@ -185,35 +175,6 @@ TEST_CASE("a client sends a host name as the server's name, and no address", "[h
   CHECK(sent == "localhost");
   REQUIRE(is_answered(f, "127.0.0.1", *kv::read_client_tls(files.authority)));
   CHECK(sent == "none");
-}
-
-// Catches a reload that succeeds, after which every handshake fails.
-TEST_CASE("a key of another type than the certificate's is refused", "[http][tls]") {
-  const test::Authority authority;
-  const std::string key = authority.key_of_another_type();
-  const auto read = kv::read_server_tls(authority.issue("node").certificate, key);
-  REQUIRE_FALSE(read);
-  CHECK(read.error().detail ==
-        "cannot use the key '" + key + "': the certificate has another type of key");
-}
-
-TEST_CASE("a file of TLS that cannot be used is refused with its cause", "[http][tls]") {
-  const test::Authority authority;
-  const raft::TlsFiles files = authority.issue("node");
-  const auto [content, cause] = GENERATE(table<std::string, std::string>(
-      {{"0\x82\x01", "no PEM text"},
-       {"-----BEGIN ENCRYPTED PRIVATE KEY-----\nAA==\n-----END ENCRYPTED PRIVATE KEY-----\n",
-        "has a password"},
-       {std::string((std::size_t{1} << 20) + 1, '#'), "larger than 1MiB"}}));
-  const std::string bad = files.key + ".bad";
-  std::ofstream(bad) << content;
-  for (const auto& read :
-       {kv::read_server_tls(bad, files.key), kv::read_server_tls(files.certificate, bad),
-        kv::read_server_tls(files.certificate, files.key, bad)}) {
-    REQUIRE_FALSE(read);
-    CHECK_THAT(read.error().detail, Catch::Contains(bad) && Catch::Contains(cause));
-  }
-  CHECK_THAT(kv::read_client_tls(bad).error().detail, Catch::Contains(cause));
 }
 
 TEST_CASE("the certificate that expires first is found anywhere in the chain", "[http][tls]") {
@@ -230,7 +191,7 @@ TEST_CASE("the certificate that expires first is found anywhere in the chain", "
   append_file(GENERATE(true, false) ? files.certificate : replaced.file(), intermediate.file());
 
   const auto expiry =
-      kv::first_expiry(*kv::read_server_tls(files.certificate, files.key, replaced.file()));
+      kv::first_expiry(*raft::read_tls({files.certificate, files.key, replaced.file()}));
   const auto expected = std::time(nullptr) + std::chrono::seconds(left).count();
   CHECK(std::abs(static_cast<std::time_t>(expiry.time) - expected) < 3600);
   const std::string& issuer = (first == 1 ? intermediate : root).name();

@@ -1,9 +1,11 @@
 // Lists by folder, and many lists at once.
+#include <algorithm>
 #include <catch2/catch.hpp>
 #include <string>
 #include <vector>
 
-#include "http/service_fixture.hpp"
+#include "tests/kvserver/http/service_fixture.hpp"
+#include "tests/libraft/storage/temporary_folder.hpp"
 
 namespace http_test::lists_cases {
 namespace {
@@ -43,12 +45,53 @@ TEST_CASE("keys with the delimiter are listed once, as their folder", "[http][li
   CHECK(f.serve(Method::get, "/v1/kv?delimiter=/&count=true").status == 400);
 }
 
-TEST_CASE("a page does not pass over all keys of a large folder", "[http][list]") {
+// Catches a list that visits each key, and so needs a page for each large folder.
+TEST_CASE("a page jumps over the keys of a large folder", "[http][list]") {
   Fixture f;
-  for (int key = 0; key < 10'100; ++key) f.backend.put("a/" + std::to_string(key), "");
-  f.backend.put("b", "");
-  CHECK(pages(f, "delimiter=/") == "[a/] | b ");
-  CHECK(pages(f, "delimiter=/&reverse=true") == "b [a/] | ");
+  for (const std::string folder : {"a/", "c/"}) {
+    for (int key = 0; key < 10'100; ++key) f.backend.put(folder + std::to_string(key), "");
+  }
+  for (const char* key : {"a.", "a/", "a0", "b"}) f.backend.put(key, "");
+  f.backend.put("a/" + std::string(key_bytes_max - 2, '\xff'), "");
+  CHECK(pages(f, "delimiter=/") == "a. a0 b [a/] [c/] ");
+  CHECK(pages(f, "delimiter=/&reverse=true") == "b a0 a. [c/] [a/] ");
+  CHECK(pages(f, "delimiter=/&limit=2") == "a. [a/] | a0 b | [c/] ");
+  CHECK(pages(f, "delimiter=/&limit=1&reverse=true") == "[c/] | b | a0 | [a/] | a. ");
+  CHECK(pages(f, "delimiter=/&prefix=c") == "[c/] ");
+}
+
+// Catches a page that holds up the node, because no folder is large enough for a jump.
+TEST_CASE("a page ends after many keys in small folders", "[http][list]") {
+  Fixture f;
+  for (int key = 0; key < 12'000; ++key) {
+    f.backend.put(std::to_string(key / 12) + "/" + std::to_string(key), "");
+  }
+  const std::string text = pages(f, "delimiter=/&limit=10000");
+  CHECK(std::ranges::count(text, '[') == 1000);
+  CHECK(std::ranges::count(text, '|') == 1);
+}
+
+// Catches a jump that loses the key after a folder, at whichever key of the folder it is made.
+TEST_CASE("folders of every size are listed once, by both stores", "[http][list]") {
+  const raft::TemporaryFolder folder;
+  Fixture f(GENERATE(false, true) ? Store::on_disk(folder / "kv").value() : Store::in_memory());
+  const bool is_reversed = GENERATE(false, true);
+  std::string keys;
+  std::string folders;
+  for (int step = 0; step < 70; ++step) {
+    const int size = is_reversed ? 70 - step : 1 + step;
+    const std::string name = std::to_string(100 + size);
+    for (int key = 0; key < size; ++key) {
+      f.backend.apply({{Kind::put, name + "/" + std::to_string(key), "v"}});
+    }
+    f.backend.apply({{Kind::put, name + "0", "v"}});
+    keys += name + "0 ";
+    folders += "[" + name + "/] ";
+  }
+  if (auto* on_disk = dynamic_cast<raft::DurableStateMachine*>(&f.backend.store().machine())) {
+    REQUIRE(on_disk->commit(f.backend.where.applied, {}));
+  }
+  CHECK(pages(f, is_reversed ? "delimiter=/&reverse=true" : "delimiter=/") == keys + folders);
 }
 
 // Catches lists that keep the node from its peers, since each gets its turn before a heartbeat.

@@ -16,11 +16,8 @@ Facts some_facts() {
   facts.status.leader = {1};
   facts.status.term = {3};
   facts.status.last_index = {20};
-  raft::PeerStatus peer;
-  peer.id = {2};
-  peer.match = {15};
-  peer.round_trip = std::chrono::microseconds(250);
-  facts.status.peers = {peer};
+  const raft::Replication peer{.match = {15}, .round_trip = std::chrono::microseconds(250)};
+  facts.status.members = {{.id = {2}, .replication = peer}};
   facts.status.counters.proposals[0] = 11;
   facts.status.counters.absurd_terms = 4;
   facts.status.counters.proposals[static_cast<std::size_t>(raft::Errc::busy)] = 2;

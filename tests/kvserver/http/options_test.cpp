@@ -1,5 +1,5 @@
 // The command line. Catches flags that are guessed, ignored, or mean something else than written.
-#include "kvserver/process/options.hpp"
+#include "kvserver/config/options.hpp"
 
 #include <catch2/catch.hpp>
 #include <cstdlib>
@@ -7,7 +7,7 @@
 #include <fstream>
 #include <map>
 
-#include "kvserver/process/data_folder.hpp"
+#include "kvserver/daemon/data_folder.hpp"
 
 namespace kv::options_cases {
 namespace {
@@ -75,6 +75,14 @@ TEST_CASE("the log's percentage of a snapshot is from 10 to 100", "[http][option
   CHECK(good({"--dev", "--snapshot-log-percent=10"}).options.retention.snapshot_log_percent == 10);
   CHECK(good({"--dev", "--snapshot-log-percent=100"}).options.retention.snapshot_log_percent ==
         100);
+  CHECK(good({"--dev", "--snapshot-log-percent=100"}).options.retention.count_operations ==
+        nullptr);
+  const auto count = good({"--dev"}).options.retention.count_operations;
+  REQUIRE(count != nullptr);
+  const Command batch{{.key = "a", .value = "1"}, {.key = "b"}, {.key = "c"}};
+  CHECK(count(encode(batch)) == 3);
+  CHECK(count(encode(batch, 7, Index{9})) == 3);
+  CHECK(count("") == 0);
   for (const char* bad : {"9", "101", "0", "-25", "0.25", "25%", "4294967321"}) {
     const auto end = ended({"--dev", std::string("--snapshot-log-percent=") + bad});
     CHECK(end.code == 2);
@@ -177,6 +185,9 @@ TEST_CASE("wrong usage ends with exit code 2 and names what is wrong", "[http][o
 TEST_CASE("an address that others can reach needs TLS or a word of consent",
           "[http][options][P14]") {
   CHECK(good({"--node=1", "--raft=10.0.0.1:7000", "--insecure"}).options.raft.host == "10.0.0.1");
+  CHECK(good({"--node=1", "--insecure"}).options.is_insecure);
+  CHECK(good({"--node=1"}, {{"KVSERVER_INSECURE", "yes"}}).options.is_insecure);
+  CHECK_FALSE(good({"--node=1"}).options.is_insecure);
   CHECK(good({"--node=1", "--raft=localhost:7000"}).options.raft.host == "localhost");
   const Words encrypted{"--node=1", "--raft=10.0.0.1:7000", "--tls-cert=c", "--tls-key=k",
                         "--tls-ca=a"};

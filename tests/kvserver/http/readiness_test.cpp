@@ -6,7 +6,7 @@
 #include <string_view>
 #include <utility>
 
-#include "http/service_fixture.hpp"
+#include "tests/kvserver/http/service_fixture.hpp"
 
 namespace http_test::readiness_cases {
 namespace {
@@ -27,9 +27,10 @@ raft::Status status_of(std::string_view roles, std::string_view disks) {
     if (roles[at] == 'o') member.role = raft::Role::leaving;
     if (is_joint && (roles[at] == 'v' || roles[at] == 'o'))
       membership.outgoing.push_back(member.id);
-    raft::MemberVersion known{.id = member.id, .is_silent = disks[at] == 's'};
+    raft::MemberStatus known{member.id};
+    if (disks[at] == 's') known.state = raft::MemberState::silent;
     if (disks[at] != '?') known.health = raft::MemberHealth{.is_short = disks[at] != '.'};
-    status.member_versions.push_back(known);
+    status.members.push_back(known);
   }
   status.id = {1};
   status.leader = {2};

@@ -10,10 +10,10 @@
 #include <optional>
 #include <string>
 
-#include "http/fake_backend.hpp"
-#include "http/raw_client.hpp"
 #include "kvserver/api/refusals.hpp"
 #include "kvserver/api/service.hpp"
+#include "tests/kvserver/http/fake_backend.hpp"
+#include "tests/kvserver/http/raw_client.hpp"
 
 namespace http_test {
 
@@ -33,6 +33,8 @@ struct PatientClient final : Client {
 struct Fixture {
   explicit Fixture(const RouteLimits& limits = {}, const CacheLimits& bounds = {})
       : cache(backend, bounds), service(cache, limits, counters) {}
+  explicit Fixture(std::unique_ptr<kv::Store> store)
+      : backend(context, std::move(store)), cache(backend, {}), service(cache, {}, counters) {}
 
   /// Goes on until the request waits for something.
   std::shared_ptr<PatientClient> begin(Request request) {

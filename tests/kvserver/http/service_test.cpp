@@ -3,7 +3,7 @@
 #include <boost/json/serialize.hpp>
 #include <catch2/catch.hpp>
 
-#include "http/service_fixture.hpp"
+#include "tests/kvserver/http/service_fixture.hpp"
 
 namespace http_test::service_cases {
 
@@ -533,7 +533,7 @@ TEST_CASE("voters are replaced only when the newcomer has caught up", "[http][se
   Fixture f;
   f.backend.set_members({{1}});
   f.backend.state.commit = {40};
-  raft::MemberVersion& newcomer = f.backend.state.member_versions.emplace_back();
+  raft::MemberStatus& newcomer = f.backend.state.members.emplace_back();
   newcomer.id = {4};
   const char* voters = R"([{"id":4,"raft":"127.0.0.1:7003","http":"127.0.0.1:6003"}])";
   const auto request = f.begin({Method::put, "/v1/cluster/members?timeout=10m", {}, voters});
@@ -551,9 +551,9 @@ TEST_CASE("a replacement that times out names the newcomer", "[http][service]") 
   Fixture f;
   f.backend.set_members({{1}});
   f.backend.state.commit = {40};
-  raft::MemberVersion& newcomer = f.backend.state.member_versions.emplace_back();
-  newcomer = {{4}, raft::ClusterVersion{3, 4}};
-  SECTION("which is silent") { newcomer.is_silent = true; }
+  raft::MemberStatus& newcomer = f.backend.state.members.emplace_back();
+  newcomer = {.id = {4}, .newest = raft::ClusterVersion{3, 4}};
+  SECTION("which is silent") { newcomer.state = raft::MemberState::silent; }
   SECTION("which lags") { newcomer.health = raft::MemberHealth{{39}}; }
   SECTION("which is full") { newcomer.health = raft::MemberHealth{.applied{40}, .is_short = true}; }
   raft::Membership members = *f.backend.state.membership.membership;
@@ -660,9 +660,9 @@ TEST_CASE("a split is settled by naming the member to trust", "[http][service]")
     CHECK(trust(body).status == 400);
   }
   CHECK(trust(R"({"id":9})").status == 404);
-  f.backend.state.member_versions = {{.id = {2}, .is_silent = true}};
+  f.backend.state.members = {{{2}, raft::MemberState::silent}};
   CHECK_THAT(trust(R"({"id":2})").body, Catch::Contains("node 2 is silent"));
-  f.backend.state.member_versions.clear();
+  f.backend.state.members.clear();
   CHECK(f.backend.trusted.empty());
 
   f.backend.refusal = raft::Error{raft::Errc::conflict};
@@ -753,7 +753,8 @@ TEST_CASE("a removal waits for a restore until its timeout", "[http][service]") 
   Fixture f;
   f.backend.set_members({{1}, {2}});
   f.backend.holding = true;
-  f.backend.refusal = raft::Error{raft::Errc::conflict, "node 2 is restoring its state"};
+  f.backend.refusal = raft::Error{raft::Errc::conflict, "node 2 is restoring its state",
+                                  raft::Cause::member_restoring};
   SECTION("which ends first") {
     const auto asked = f.begin({Method::delete_, "/v1/cluster/members/1?timeout=5ms", {}, {}});
     f.backend.release_one();  // The barrier.

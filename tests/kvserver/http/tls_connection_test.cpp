@@ -1,11 +1,11 @@
 // TLS connections of clients that are slow, leave early or break the rules. Catches limits and
 // deadlines that hold only for plain HTTP.
-#include "support/tls_connection.hpp"
+#include "tests/support/tls_connection.hpp"
 
 #include <catch2/catch.hpp>
 
-#include "http/server_fixture.hpp"
-#include "support/certificates.hpp"
+#include "tests/kvserver/http/server_fixture.hpp"
+#include "tests/support/certificates.hpp"
 
 namespace http_test::tls_connection_cases {
 namespace {
@@ -34,7 +34,7 @@ class Secure : public ServerFixture {
       : ServerFixture(limits, {}, io_threads) {
     const test::Authority authority;
     const raft::TlsFiles files = authority.issue("node");
-    server->set_tls(*kv::read_server_tls(files.certificate, files.key));
+    server->set_tls(kv::server_tls(*raft::read_tls(files)));
   }
 
   void turn() {

@@ -7,8 +7,8 @@
 #include <catch2/catch.hpp>
 
 #include "kvserver/http/tls.hpp"
-#include "support/certificates.hpp"
-#include "support/tls_connection.hpp"
+#include "tests/support/certificates.hpp"
+#include "tests/support/tls_connection.hpp"
 
 namespace http_test::tls_filter_cases {
 namespace {
@@ -19,7 +19,7 @@ using Input = TlsFilter::Input;
 kv::HttpTls server_context(std::uint64_t options) {
   const test::Authority authority;
   const raft::TlsFiles files = authority.issue("node");
-  kv::HttpTls tls = *kv::read_server_tls(files.certificate, files.key);
+  kv::HttpTls tls = kv::server_tls(*raft::read_tls(files));
   ::SSL_CTX_set_options(tls->native_handle(), options);
   return tls;
 }

@@ -1,5 +1,6 @@
 """Catches certificates that a node or a strict client rejects, a CA that is overwritten, and
 changed files that take no effect."""
+import base64
 import os
 import re
 import shutil
@@ -73,7 +74,7 @@ def test_no_file_is_replaced_unless_it_is_renewed(node: Node) -> None:
     shutil.copy(node.folder / "node-1.key", node.folder / "ca.key")
     expect_in(make(node, "5=e", code=1), "does not belong")
     (node.folder / "ca.key").unlink()
-    expect_in(make(node, "5=e", code=1), "cannot read", "ca.key")
+    expect_in(make(node, "5=e", code=1), "ca.key", "No such file")
     expect((node.folder / "ca.pem").read_bytes() == before["ca.pem"], "the CA was replaced")
 
 
@@ -180,7 +181,7 @@ def test_a_certificate_that_outlasts_its_ca_gets_a_warning(node: Node) -> None:
 
 def test_the_alert_leaves_time_for_an_automatic_renewal(node: Node) -> None:
     """Such a renewal is usually due when fewer than 30 days are left."""
-    rules = (Path(__file__).parents[2] / "kvserver/ops/alerts.yaml").read_text()
+    rules = (Path(__file__).parents[3] / "kvserver/ops/alerts.yaml").read_text()
     (limit,) = re.findall(r"\(kv_certificate_end_seconds > 0\) - time\(\) < (\d+) \* 86400", rules)
     for days, fires in ((25, False), (13, True)):
         make(node, f"--dir={days}", f"--days={days}", HOST)
@@ -315,6 +316,84 @@ def test_an_unusable_pem_file_is_explained(node: Node) -> None:
     expect_in(check(key=pem["node-1.pem"]), "it has a certificate, and no private key")
     expect_in(check(key=pem["node-2.key"]), "does not belong to the certificate 'cert'")
     expect_in(check(0, ca=pem["ca.pem"] + textwrap.indent(pem["ca.pem"], "  ")), "ca is ignored")
+
+
+def ways_to_save(pem: str) -> list[tuple[bytes, str]]:
+    """Returns each form of the file with the cause of its refusal, or "" if it is as good."""
+    lines = pem.splitlines()
+    texts = (("\ufeff" + pem.replace("\n", "\r\n"), ""),
+             (pem.rstrip(), ""),
+             (pem.replace("\n", " \n"), ""),
+             (f"Bag Attributes\n    friendlyName: a\n\n{pem}\n\n", ""),
+             ("", "it is empty"),
+             (textwrap.indent(pem, "    "), "indented"),
+             (pem.replace("\n", "\r"), "CR alone"),
+             (" ".join(lines), "lost line ends"),
+             ("\\n".join(lines), "lost line ends"),
+             (pem.rstrip() + pem, "lost line ends"),
+             (f'"{pem}"', "quotes"),
+             (pem.replace("-----", "\u2014\u2013"), "hyphens"),
+             ("\n".join(lines[:-1]), "cut short"),
+             ("\n\n".join(lines), "empty lines"),
+             ("\n".join(lines[:1] + lines[2:]), "damaged"))
+    return [*((text.encode(), cause) for text, cause in texts),
+            (pem.encode("utf-16"), "UTF-16"),
+            (base64.b64encode(pem.encode()), "base64 -d"),
+            (base64.b64decode("".join(lines[1:-1])), "convert DER")]
+
+
+def kvctl_says(node: Node, code: int, *flags: str) -> str:
+    done = subprocess.run([Path(node.binary).with_name("kvctl"), f"--urls=https://{node.http}",
+                           "--patience=0", *flags, "put", "key", "value"], cwd=node.folder,
+                          text=True, capture_output=True, stdin=subprocess.DEVNULL,
+                          start_new_session=True, timeout=PATIENCE)
+    expect(done.returncode == code, f"kvctl {flags} exits with {done.returncode}: {done.stderr}")
+    return done.stderr
+
+
+def test_each_program_reads_a_saved_file_or_names_the_cause(node: Node) -> None:
+    make(node, HOST)
+    clean = {"cert": "node-1.pem", "key": "node-1.key", "ca": "ca.pem"}
+    node.flags += [f"--tls-{name}={node.folder / file}" for name, file in clean.items()]
+    wait_ready([node.start("--bootstrap")], PATIENCE)
+    locked = openssl(node, "pkey -in node-1.key -aes256 -passout pass:secret").encode()
+    for name, file in clean.items():
+        files = (clean | {name: "saved"}).items()
+        for saved, cause in (*ways_to_save((node.folder / file).read_text()), (locked, "password")):
+            (node.folder / "saved").write_bytes(saved)
+            code = 2 if cause else 0
+            for output in (output_of(node, "--check-config", "--node=1",
+                                     *(f"--tls-{flag}={path}" for flag, path in files), code=code),
+                           kvctl_says(node, code, *(f"--{flag}={path}" for flag, path in files))):
+                expect_in(output, *(("'saved'", cause) if cause else ()))
+                expect("warning" not in output, output)
+    pipes = " ".join(f"--{name}=<(cat {file})" for name, file in clean.items())
+    subprocess.run(["bash", "-c", f'"$0" --urls=https://{node.http} {pipes} put key value',
+                    Path(node.binary).with_name("kvctl")],
+                   cwd=node.folder, check=True, timeout=PATIENCE)
+    write(node, "saved", openssl(node, "pkcs8 -topk8 -in node-1.key -passout pass:"))
+    output_of(node, "--check-config", "--node=1", "--tls-cert=node-1.pem", "--tls-key=saved")
+    authority = (node.folder / "ca.pem").read_text()
+    write(node, "saved", authority + textwrap.indent(authority, "  "))
+    expect_in(kvctl_says(node, 0, "--ca=saved"), "saved is ignored")
+
+
+def test_the_ca_for_joining_may_be_a_pipe(node: Node) -> None:
+    make(node, "a")
+    subprocess.run([node.binary, "--check-config", "--node=1", "--join-ca=/dev/stdin",
+                    *tls_flags(".", 1)], input=(node.folder / "ca.pem").read_bytes(),
+                   cwd=node.folder, check=True, capture_output=True, timeout=PATIENCE)
+
+
+def test_a_badly_saved_ca_is_explained_when_it_signs(node: Node) -> None:
+    make(node, "a")
+    for file in (node.folder / "ca.pem", node.folder / "ca.key"):
+        clean = file.read_text()
+        for saved, cause in ((textwrap.indent(clean, "  ").encode(), "indented"),
+                             (base64.b64decode("".join(clean.splitlines()[1:-1])), "convert DER")):
+            file.write_bytes(saved)
+            expect_in(make(node, "2=b", code=1), file.name, cause)
+        file.write_text(clean)
 
 
 def test_a_later_certificate_of_a_ca_file_is_read_or_explained(node: Node) -> None:

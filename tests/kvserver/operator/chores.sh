@@ -1,10 +1,10 @@
 #!/usr/bin/env bash
-# chores.sh KVSERVER KVCTL [OLDER_KVSERVER]: runs docs/server/chores.md on the cluster of
-# first-cluster.md, while a client writes. After each chore it restarts every enabled node. Catches a
-# chore that fails a request, loses a write, or leaves a trap for the next boot.
+# chores.sh KVSERVER KVCTL [OLDER_KVSERVER]: runs the manual's routine procedures on the cluster of
+# deploy.md, while a client writes. After each chore it restarts every enabled node. Catches a chore
+# that fails a request, loses a write, or leaves a trap for the next boot.
 # The hosts run OLDER_KVSERVER until the upgrade. Without it they run a copy of KVSERVER.
 set -euo pipefail
-repository=$(realpath "$(dirname "${BASH_SOURCE[0]}")/../..")
+repository=$(realpath "$(dirname "${BASH_SOURCE[0]}")/../../..")
 
 # The namespaces have their own ports and users, and all their processes end with this script.
 if [ $$ != 1 ]; then
@@ -16,7 +16,7 @@ if [ $$ != 1 ]; then
   install -D -t "$work/new" "$1" "$2"
   install -D "${3:-$1}" "$work/old/kvserver"
   cd "$work"
-  setpriv --pdeathsig KILL "${private[@]}" "$repository/tests/operator/chores.sh" && exit
+  setpriv --pdeathsig KILL "${private[@]}" "$repository/tests/kvserver/operator/chores.sh" && exit
   tail -n 20 hosts/*/*.log
   exit 1
 fi
@@ -29,7 +29,7 @@ echo 'kvserver:x:60999:60999::/:/bin/false' | cat - /etc/passwd >passwd
 echo 'kvserver:x:60999:' | cat - /etc/group >group
 for file in passwd group; do mount --bind $file /etc/$file; done
 # shellcheck source=hosts.sh
-source "$repository/tests/operator/hosts.sh"
+source "$repository/tests/kvserver/operator/hosts.sh"
 
 fail() { echo "$*" >&2 && exit 1; }
 same() { [ "$1" = "$2" ] || fail "\"$1\" instead of \"$2\""; }
@@ -76,10 +76,10 @@ stop_writer() {
 follow() {
   local block
   echo "=== $2"
-  echo "$2" >>"followed-$1"
+  echo "$1 $2" >>followed
   rm -f block-*
   awk -v heading="$2" '
-    /^```/ { is_code = $0 == "```sh"; blocks += is_code; next }
+    /^```/ { is_code = $0 ~ /^```(ba)?sh$/; blocks += is_code; next }
     /^#+ / && !is_code { is_wanted = substr($0, index($0, " ") + 1) == heading }
     is_code && is_wanted { print > sprintf("block-%02d", blocks) }' "$repository/docs/server/$1"
   for block in block-*; do
@@ -153,61 +153,73 @@ make_insecure() {
 mkdir packages
 echo "$PWD/old/kvserver" >packages/kvserver_1_all.deb
 for heading in Install 'Start three nodes' 'Use it from the command line'; do
-  follow first-cluster.md "$heading"
+  follow deploy.md "$heading"
 done
-follow chores.md Chores
+follow members.md 'Adding, removing and replacing nodes'
 
 former=$(cat node-2.pem)
-follow chores.md 'Renew the certificates'
+follow security.md 'Renewing certificates'
 [ "$(cat node-2.pem)" != "$former" ] || fail "the certificate is the old one"
 for n in 1 2 3; do until served_by $n | cmp -s - node-$n.pem; do sleep; done; done
 expect_after_boot '1@1 2@2 3@3'
 
+follow security.md Tokens
+shop=$(sed -n 's#^write \(.*\) prefix=shop/$#\1#p' tokens)
+for n in 1 2 3; do
+  until KV_TOKEN=$shop kvctl put shop/cart 1 --urls=127.0.1.$n:6001; do sleep; done
+done
+same "$(KV_TOKEN=$shop kvctl get name 2>/dev/null || echo $?)" 6
+
 former=$KV_TOKEN
-follow chores.md 'Rotate a token'
+follow security.md 'Rotating a token'
 for n in 1 2 3; do
   same "$(KV_TOKEN=$former kvctl get name --urls=127.0.1.$n:6001 2>/dev/null || echo $?)" 6
 done
 expect_after_boot '1@1 2@2 3@3'
 
-follow chores.md 'Grow to five nodes'
+follow members.md 'Adding nodes'
 expect_after_boot '1@1 2@2 3@3 4@4 5@5'
 
-follow chores.md 'Shrink to three nodes'
+follow members.md 'Removing nodes'
 expect_after_boot '1@1 2@2 3@3'
 
-follow chores.md 'Move a node to another host'
+follow members.md 'Moving a node'
 expect_after_boot '1@1 2@2 3@4'
 
 (cd hosts/127.0.1.2 && kill -KILL "$(cat kvserver@2.pid)")
 rm -r hosts/127.0.1.2
 update_writer
-follow chores.md 'Replace a dead host'
+follow members.md 'Replacing a dead host'
 expect_after_boot '1@1 3@4 6@6'
 
 echo "$PWD/new/kvserver" >packages/kvserver_1_all.deb
-follow chores.md Upgrade
+for heading in 'Hold the version' 'Upgrade each node' 'Let the version rise'; do
+  follow upgrading.md "$heading"
+done
 for enabled in hosts/*/*.enabled; do
   same "$(readlink "/proc/$(cat "${enabled%.*}.pid")/exe")" "$PWD/new/kvserver"
 done
 expect_after_boot '1@1 3@4 6@6'
 
-follow chores.md 'Check a backup'
+follow backups.md 'Checking a backup'
 expect_after_boot '1@1 3@4 6@6'
 
 make_insecure
-follow chores.md 'Add tokens'
+follow security.md 'Adding tokens'
 same "$KV_URLS" http://127.0.1.1:6001,http://127.0.1.6:6001,http://127.0.1.4:6001
 for n in 1 4 6; do
   same "$(KV_TOKEN='' kvctl get name --urls=127.0.1.$n:6001 2>/dev/null || echo $?)" 6
 done
 stop_writer
-follow chores.md 'Add TLS'
+follow security.md 'Adding TLS'
 for member in 1@1 3@4 6@6; do
   for port in 6001 7000; do served_by "${member#*@}" $port | cmp - "node-${member%@*}.pem"; done
 done
 same "$(grep -l insecure hosts/*/etc/kvserver/*.conf)" ''
 expect_after_boot '1@1 3@4 6@6'
 
-same "$(cat followed-chores.md)" "$(sed -n 's/^##* //p' "$repository/docs/server/chores.md")"
+# No other test runs the blocks that are marked `bash`.
+(cd "$repository/docs/server" && awk '/^#+ / { heading = substr($0, index($0, " ") + 1) }
+  $0 == "```bash" { print FILENAME, heading }' [a-z]*.md) >marked
+same "$(grep -vxFf followed marked)" ''
 echo "the client has made $(wc -l <acknowledged) writes, and each has counted once"

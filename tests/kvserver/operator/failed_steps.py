@@ -13,7 +13,7 @@ from pathlib import Path
 from rig.checks import PATIENCE, expect
 from rig.process import scratch
 
-MANUAL = Path(__file__).resolve().parents[2] / "docs/server"
+MANUAL = Path(__file__).resolve().parents[3] / "docs/server"
 TOOLS = ("apt-get chown cp docker install kubectl kvctl kvserver mv rm runuser scp sed sudo "
          "systemctl").split()
 # The steps are counted in a file, since the blocks have subshells. A step that reads a pipe waits
@@ -34,7 +34,7 @@ command_not_found_handle() { :; }
 PATH=/nowhere
 hosts=([1]=a [2]=b [3]=c [4]=d [5]=e)
 """
-UPDATE_JOIN = re.search(r"^update_join\(\).*?^}\n", (MANUAL / "chores.md").read_text(),
+UPDATE_JOIN = re.search(r"^update_join\(\).*?^}\n", (MANUAL / "members.md").read_text(),
                         re.M | re.S)[0]
 
 
@@ -43,7 +43,7 @@ def procedures():
     for page in sorted(MANUAL.glob("*.md")):
         for language, block in re.findall(r"^```(\w*)\n(.*?)^```$", page.read_text(), re.M | re.S):
             acts = re.search(r"\b(ssh|kubectl|docker|update_join|inspect)\b|--restore", block)
-            if acts and language in ("", "sh") and "update_join()" not in block:
+            if acts and language in ("", "sh", "bash") and "update_join()" not in block:
                 yield page.name, block
 
 

@@ -15,7 +15,7 @@ from rig.node import Node, wait_ready, wait_voters
 from rig.ports import HOST, take_ports
 from rig.process import environment
 
-ROOT = pathlib.Path(__file__).resolve().parents[2]
+ROOT = pathlib.Path(__file__).resolve().parents[3]
 PATIENT = f"--join-timeout={PATIENCE}s"
 
 
@@ -68,6 +68,21 @@ def test_a_long_wait_becomes_a_warning(one: Node) -> None:
     three.start(f"--join={absent.http}", PATIENT)
     wait_logged(one.start(members(one, absent), PATIENT), " warning raft: waiting for node 2")
     wait_logged(three, " warning server: cannot join yet")
+
+
+def test_the_leader_reports_a_dead_member(one: Node) -> None:
+    nodes = [one, another(one, 2), another(one, 3)]
+    for node in nodes:
+        node.flags = ["--election-timeout=5s", "--keep-slow-leader", PATIENT, members(*nodes)]
+        node.start()
+    wait_voters(nodes, PATIENCE)
+    leader = nodes.pop(one.status()["leader"] - 1)
+    dead = nodes[0]
+    name = f"node {dead.status()['id']}"
+    dead.stop(kill=True)
+    wait_logged(leader, f"warning server: {name} does not answer")
+    dead.start()
+    wait_logged(leader, f"{name} answers again")
 
 
 def test_the_advised_command_replaces_a_node(one: Node) -> None:
@@ -254,13 +269,13 @@ def test_the_fixed_texts_are_said_and_listed(one: Node) -> None:
 
     pinned_here = {"no such key", "no such route", "kvserver", "already belongs to cluster",
                    "last entry"}
-    pinned_elsewhere = {"is restoring its state": "replica/restoring_voter_test.cpp",
-                        "no new voter could succeed the leader": "core/scenarios_links.cpp",
-                        "this node's certificate": "http/https_test.cpp",
-                        "in doubt": "node/offline_test.cpp",
-                        "ignoring the connected node": "node/group_life_test.cpp",
-                        "written by release aa8bf2e": "compat/converts.py",
-                        "cannot convert": "compat/converts.py"}
+    pinned_elsewhere = {"is restoring its state": "libraft/replica/restoring_voter_test.cpp",
+                        "no new voter could succeed the leader": "libraft/core/scenarios_links.cpp",
+                        "this node's certificate": "kvserver/http/https_test.cpp",
+                        "in doubt": "libraft/node/offline_test.cpp",
+                        "ignoring the connected node": "libraft/node/group_life_test.cpp",
+                        "written by release aa8bf2e": "release/compat/converts.py",
+                        "cannot convert": "release/compat/converts.py"}
     for text, test in pinned_elsewhere.items():
         expect(text in (ROOT / "tests" / test).read_text(), f"{test} no longer checks {text!r}")
     section = (ROOT / "docs/server/upgrading.md").read_text().split("### Fixed texts")[1]

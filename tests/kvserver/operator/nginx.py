@@ -20,7 +20,7 @@ from rig.cluster import Cluster
 from rig.ports import HOST, take_ports
 from rig.process import Process, last_lines, scratch
 
-MANUAL = (pathlib.Path(__file__).resolve().parents[2] / "docs/server/clients.md").read_text()
+MANUAL = (pathlib.Path(__file__).resolve().parents[3] / "docs/server/clients.md").read_text()
 BALANCER, UNDER_A_PATH = re.findall(r"```nginx\n(.*?)```", MANUAL, re.S)
 
 # The retry rule of "Other languages".

@@ -22,9 +22,10 @@ from rig.network import hang_up, in_background
 from rig.node import Node, wait_ready
 from rig.process import environment
 
-REPOSITORY = pathlib.Path(__file__).resolve().parents[2]
+REPOSITORY = pathlib.Path(__file__).resolve().parents[3]
 MANIFEST = (REPOSITORY / "kvserver/ops/kubernetes.yaml").read_text()
-MANUAL = (REPOSITORY / "docs/server/operations.md").read_text()
+MANUAL = "".join((REPOSITORY / "docs/server" / page).read_text()
+                 for page in ("deploy.md", "backups.md"))
 SERVICE, NAME_SERVER = "127.0.1.1", "127.0.0.53"
 DOMAIN = "default.svc.cluster.local"
 

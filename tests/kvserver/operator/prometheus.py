@@ -9,7 +9,7 @@ import sys
 from rig.checks import expect, run_cases, skip
 from rig.process import scratch
 
-REPOSITORY = pathlib.Path(__file__).resolve().parents[2]
+REPOSITORY = pathlib.Path(__file__).resolve().parents[3]
 RULES = REPOSITORY / "kvserver/ops/alerts.yaml"
 MANUAL = (REPOSITORY / "docs/server/monitoring.md").read_text()
 (EXAMPLE,) = re.findall(r"```yaml\n(.*?)```", MANUAL, re.S)

@@ -39,7 +39,7 @@ def timeline_of(*states):
 
 def promises_of_the_page() -> list[str]:
     """The items of its lists after the fault model, without the targets of their links."""
-    page = (HERE.parents[1] / "docs/server/guarantees.md").read_text()
+    page = (HERE.parents[2] / "docs/server/guarantees.md").read_text()
     text = re.sub(r"\[(.*?)\]\(.*?\)", r"\1", page[page.index("## Writes"):].replace("\n  ", " "))
     return re.findall(r"^\* (.*)", text, re.M)
 

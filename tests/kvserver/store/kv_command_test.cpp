@@ -1,4 +1,4 @@
-#include "kvserver/kv/command.hpp"
+#include "kvserver/store/command.hpp"
 
 #include <limits>
 #include <map>
@@ -224,4 +224,39 @@ TEST_CASE("integers are digits with or without a sign", "[kv][command]") {
 }
 
 }  // namespace
+// Would catch a command that is logged although a replica of the version in force stops at it.
+TEST_CASE("the version of a command is the first that does not stop at it", "[kv][command]") {
+  Bytes marks;
+  append_mark({"key", {}}, marks);
+  Command pinned = put_command("key", "value");
+  pinned.front().pin = Pin::yes;
+  pinned.push_back({Kind::get, "other"});
+  const Command plain = put_command("key", "value");
+  const Command batch{{Kind::put, "key", "value", Unchanged{{7}}}, {Kind::mark_read, {}, marks}};
+  const std::map<Bytes, std::uint32_t> versions{{encode(plain), 1},
+                                                {encode(plain, 7), 2},
+                                                {encode(batch), 2},
+                                                {encode(plain, 7, Index{9}), 4},
+                                                {encode(pinned, 7, Index{9}), 5}};
+  const auto stops = [](BytesView bytes, std::uint32_t version) {
+    const auto command = decode_command(bytes, version);
+    return !command && command.code() == raft::Errc::newer_format;
+  };
+  for (const auto& [bytes, version] : versions) {
+    CHECK(version_of(bytes) == version);
+    if (version > 1) CHECK(stops(bytes, version - 1));
+    for (std::size_t at = 0; at < bytes.size(); ++at) {
+      CHECK_FALSE(stops(bytes.substr(0, at), version_of(bytes.substr(0, at)).value()));
+      for (int byte = 0; byte < 256; ++byte) {
+        Bytes other = bytes;
+        other[at] = static_cast<char>(byte);
+        const std::optional<std::uint32_t> needed = version_of(other);
+        if (needed ? stops(other, *needed) : decode_command(other).has_value()) {
+          FAIL("byte " << at << " set to " << byte);
+        }
+      }
+    }
+  }
+}
+
 }  // namespace kv::kv_command_cases

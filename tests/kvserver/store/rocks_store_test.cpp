@@ -8,10 +8,10 @@
 #include <iterator>
 #include <thread>
 
-#include "storage/crash_copy.hpp"
 #include "support.hpp"
-#include "support/no_descriptors.hpp"
-#include "support/wait_until.hpp"
+#include "tests/libraft/storage/crash_copy.hpp"
+#include "tests/support/no_descriptors.hpp"
+#include "tests/support/wait_until.hpp"
 
 namespace kv::rocks_store_cases {
 namespace {
@@ -127,8 +127,10 @@ TEST_CASE("a glance reads only what is cached and small", "[kv][rocks]") {
   const Bytes value(1000, 'v');
   {
     Driver driver(test::open_store(folder / "kv"));
-    for (std::uint64_t key = 1; key <= 500; ++key) {
+    // Each key shares its block with a large value, so a glance leaves it in the page cache.
+    for (std::uint64_t key = 100; key <= 500; key += 200) {
       const Bytes name = std::to_string(key);
+      driver.apply(put_command(name + "+", Bytes(300'000, 'v')), {key - 1});
       driver.apply(put_command(name, value), {key});
     }
     driver.commit({500});

@@ -10,12 +10,11 @@ namespace {
 /// A map in memory that counts the erased keys in the ranges that its writer walks through.
 class CountingMap final : public raft::OrderedMap {
  public:
-  std::optional<BytesView> find(BytesView key) override { return map_->find(selected_ = key); }
-  void select(BytesView key) override { map_->select(selected_ = key); }
-  void put(BytesView value) override { map_->put(value); }
-  void erase() override {
-    erased_.insert(selected_);
-    map_->erase();
+  std::optional<BytesView> find(BytesView key) override { return map_->find(key); }
+  Result<void> put(BytesView key, BytesView value) override { return map_->put(key, value); }
+  void erase(BytesView key) override {
+    erased_.emplace(key);
+    map_->erase(key);
   }
   void walk(const Range& range, const Visitor& visit) override {
     Bytes end = Bytes(range.prefix) + '\xff';
@@ -32,15 +31,15 @@ class CountingMap final : public raft::OrderedMap {
   Result<void> get(std::span<const Bytes> keys, const Visitor& visit) const override {
     return map_->get(keys, visit);
   }
-  Result<void> scan(const Range& range, const Visitor& visit) const override {
-    return map_->scan(range, visit);
+  Result<void> skip_scan(const Range& range, const Visitor& visit,
+                         const Skip& skip) const override {
+    return map_->skip_scan(range, visit, skip);
   }
 
   std::ptrdiff_t passed = 0;
 
  private:
   const std::unique_ptr<OrderedMap> map_ = raft::make_memory_map();
-  Bytes selected_;
   std::set<Bytes> erased_;
 };
 

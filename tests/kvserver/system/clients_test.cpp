@@ -6,9 +6,9 @@
 #include <fstream>
 #include <map>
 
-#include "system/binaries.hpp"
-#include "system/cluster.hpp"
-#include "system/document.hpp"
+#include "tests/kvserver/system/binaries.hpp"
+#include "tests/kvserver/system/cluster.hpp"
+#include "tests/kvserver/system/document.hpp"
 
 namespace system_test::clients_cases {
 
@@ -34,7 +34,7 @@ class Clients {
     write_examples("sh", "show.sh");
   }
 
-  /// Starts a program of tests/system/clients, which get the nodes as arguments.
+  /// Starts a program of tests/kvserver/system/clients, which get the nodes as arguments.
   void start(const std::string& name, Words words) {
     words.push_back(name);
     for (const int id : {1, 2, 3}) words.push_back(cluster_.http(id));
@@ -47,7 +47,7 @@ class Clients {
   }
   std::string program(const std::string& name) const {
     const fs::path copy = folder_.path() / name;
-    fs::copy_file(fs::path(repository()) / "tests" / "system" / "clients" / name, copy,
+    fs::copy_file(fs::path(repository()) / "tests/kvserver/system/clients" / name, copy,
                   fs::copy_options::overwrite_existing);
     return copy;
   }
@@ -161,7 +161,7 @@ TEST_CASE("ccache works with a cache a fifth the size of its output", "[system][
   write_all(folder.path() / "ccache.conf", recipe);
   Command command;
   command.words = {"/bin/bash",
-                   fs::path(repository()) / "tests" / "system" / "clients" / "ccache.sh"};
+                   fs::path(repository()) / "tests/kvserver/system/clients" / "ccache.sh"};
   command.folder = folder.path();
   command.log = folder.path() / "log";
   const auto ended = Process(command).wait(6 * patience());

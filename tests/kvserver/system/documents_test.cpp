@@ -6,11 +6,11 @@
 #include <set>
 #include <sstream>
 
-#include "support/skip.hpp"
-#include "system/binaries.hpp"
-#include "system/cluster.hpp"
-#include "system/document.hpp"
-#include "system/ports.hpp"
+#include "tests/kvserver/system/binaries.hpp"
+#include "tests/kvserver/system/cluster.hpp"
+#include "tests/kvserver/system/document.hpp"
+#include "tests/kvserver/system/ports.hpp"
+#include "tests/support/skip.hpp"
 
 namespace system_test::documents_cases {
 
@@ -25,13 +25,13 @@ kvserver --http=127.0.0.1:6001 --raft=127.0.0.1:7001 --node=2 --join=127.0.0.1:6
 kvserver --http=127.0.0.1:6002 --raft=127.0.0.1:7002 --node=3 --join=127.0.0.1:6000
 )";
 
-// The README and every page of the manual but clients.md, which clients_test.cpp runs, and
-// chores.md, which tests/operator/chores.sh runs.
+// The README and every page of the manual but clients.md, which clients_test.cpp runs. Only blocks
+// marked `sh` run here. Those marked `bash` need separate hosts, and run in chores.sh.
 std::set<fs::path> pages() {
   std::set<fs::path> found{"README.md"};
   for (const auto& entry : fs::recursive_directory_iterator(fs::path(repository()) / "docs")) {
     const fs::path page = entry.path().lexically_relative(repository());
-    if (page.filename() == "clients.md" || page.filename() == "chores.md") continue;
+    if (page.filename() == "clients.md") continue;
     if (page.extension() == ".md") found.insert(page);
   }
   return found;
@@ -66,7 +66,7 @@ std::string with_checks(const std::string& commands) {
 }
 
 // The nodes of machines.sh would end with a subshell, so a block in one becomes a group. The
-// script has `set -e` anyway, and tests/operator/failed_steps.py runs the subshells.
+// script has `set -e` anyway, and tests/kvserver/operator/failed_steps.py runs the subshells.
 std::string without_subshells(std::string block) {
   replace_all(block, "(set -e\n", "{\n");
   replace_all(block, "\n)\n", "\n}\n");
@@ -75,7 +75,7 @@ std::string without_subshells(std::string block) {
 
 // The commands that install the machines, from which other pages continue.
 std::string deployment() {
-  const std::string text = read_all(fs::path(repository()) / "docs/server/first-cluster.md");
+  const std::string text = read_all(fs::path(repository()) / "docs/server/deploy.md");
   const auto end = text.find("\n## Use it from programs");
   REQUIRE(end != std::string::npos);
   std::string commands;
@@ -103,7 +103,7 @@ std::string on_this_machine(std::string commands, const fs::path& folder) {
 }
 
 std::string script(const std::string& name) {
-  return read_all(fs::path(repository()) / "tests" / "system" / name);
+  return read_all(fs::path(repository()) / "tests/kvserver/system" / name);
 }
 
 void run(const fs::path& folder, const std::string& commands) {

@@ -1,10 +1,10 @@
-# The three machines of docs/server/first-cluster.md, with systemd and ssh, are folders and
+# The three machines of docs/server/deploy.md, with systemd and ssh, are folders and
 # functions here: documents_test.cpp runs this behind documents.sh, and puts the test's folder before
 # /etc, /usr/local and /var.
 mkdir -p var/lib/kvserver
 [ -d packages ] || install -D /dev/null packages/kvserver_0_all.deb
 
-# What the guide needs of the package, which tests/package/debs.sh checks.
+# What the guide needs of the package, which tests/release/package/debs.sh checks.
 apt-get() { [ "$1" = update ] || { [ -f "${!#}" ] && mkdir -p etc/kvserver; }; }
 chown() { :; }
 sudo() { "$@"; }

@@ -9,7 +9,7 @@ from rig.cluster import Cluster
 from rig.node import Node
 from rig.process import scratch
 
-MANIFEST = pathlib.Path(__file__).resolve().parents[2] / "kvserver/ops/kubernetes.yaml"
+MANIFEST = pathlib.Path(__file__).resolve().parents[3] / "kvserver/ops/kubernetes.yaml"
 (PROBE,) = re.findall(r'readinessProbe:\s+httpGet: {path: "?([^",]+)', MANIFEST.read_text())
 
 

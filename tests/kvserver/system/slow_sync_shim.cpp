@@ -157,7 +157,8 @@ int space_through(const char* function, const char* path, Space* space) {
   if (std::uintmax_t free = 0; result == 0 && std::ifstream(path_of("free")) >> free) {
     space->f_bavail = (free << 20) / space->f_frsize;
   }
-  if (result == 0 && is_switched_on("small-store") && std::string(path).ends_with("/kv")) {
+  if (std::error_code gone; result == 0 && is_switched_on("small-store") &&
+                            std::filesystem::canonical(path, gone).filename() == "kv") {
     const std::uintmax_t size = (256 + 20) << 20;
     space->f_bavail = (size - std::min(size, bytes_in(path))) / space->f_frsize;
   }

@@ -248,7 +248,7 @@ def dead_voter_is_replaced_through_a_follower_under_load(programs):
 
 
 def replace_short_disks(programs, store):
-    """The steps of "Moving to larger disks" in docs/server/operations.md."""
+    """The steps of "Moving to larger disks" in docs/server/troubleshooting.md."""
     with programs.cluster(3, store, SHORT_LOG) as cluster:
         cluster.found()
         old = list(cluster.nodes)

@@ -27,8 +27,8 @@
 #include <set>
 #include <thread>
 
-#include "support/skip.hpp"
-#include "test_cluster/counter.hpp"
+#include "tests/simulation/test_cluster/counter.hpp"
+#include "tests/support/skip.hpp"
 
 namespace cluster_test {
 namespace {
@@ -185,6 +185,7 @@ std::string receive_text(int socket) {
   for (std::uint64_t each = 1; each <= 3; ++each) options.members[each] = subnet(each) + "2:7000";
   options.group.retention.trailing_entries = 0;
   options.node.log_level = raft::LogLevel::error;
+  options.node.trusts_network = true;
   Counter counter;
   raft::Server server(options, counter);
   send_text(socket, "started");

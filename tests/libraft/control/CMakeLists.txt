@@ -9,7 +9,7 @@ if(LIBRAFT_SANITIZE)
 endif()
 
 add_executable(operated_program EXCLUDE_FROM_ALL operated_program.cpp)
-target_include_directories(operated_program PRIVATE ${PROJECT_SOURCE_DIR}/libraft ${PROJECT_SOURCE_DIR}/tests)
+target_include_directories(operated_program PRIVATE ${PROJECT_SOURCE_DIR}/libraft ${PROJECT_SOURCE_DIR})
 target_link_libraries(operated_program PRIVATE libraft::raft libraft_flags test_flags)
 
 find_program(python python3 REQUIRED)

@@ -12,7 +12,7 @@ from rig.ports import HOST, take_ports
 from rig.process import Console, environment
 
 RAFTCTL, PROGRAM = map(os.path.abspath, sys.argv[1:3])
-PAGE = Path(__file__).resolve().parents[2] / "docs/library/operating.md"
+PAGE = Path(__file__).resolve().parents[3] / "docs/library/operating.md"
 
 
 def raftctl(*words, **options):

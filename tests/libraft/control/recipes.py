@@ -142,9 +142,10 @@ def a_backup_is_restored_and_a_lost_majority_recovered(folder):
         exits(2, warning, *recovery)
     exits(1, "belongs to node 3", "recover", three.directory, "--id=2", "--yes")
     expect(contents(three.directory) == before, "a refused recovery has changed the directory")
-    steps = exits(0, "fencing tokens", *recovery, "--yes")
+    exits(0, "only member", *recovery, "--yes")
     three.run()
     three.has_voters(1)
+    expect(int(three.ask("index")) > last_index + 1000, "the recovery skips no indexes")
 
     # A member of the old cluster comes back. A second recovery would make a second cluster.
     two.run()
@@ -152,8 +153,8 @@ def a_backup_is_restored_and_a_lost_majority_recovered(folder):
     expect("recover" not in status.lower(), status)
     two.lose_disk()
 
-    # The step for fencing tokens, with a restore on only one node.
-    must(*advice_in(steps, "backup", FILE=backup))
+    # A restore on only one node.
+    must("backup", three.directory, backup)
     three.lose_disk()
     must("restore", one.directory, backup)
     for node in nodes:
@@ -213,7 +214,14 @@ def two_groups_with_tls_and_a_durable_machine(folder):
     one.shows("the certificate of this node expires in (29|30) days", 0)
     key = (folder / "node.key").rename(folder / "old.key")
     exits(1, "node.key", "reload-tls", one.directory)
-    key.unlink()
+    (folder / "node.key").write_text("  " + key.read_text())
+    exits(1, "its lines are indented", "reload-tls", one.directory)
+    key.replace(folder / "node.key")
+    with (folder / "ca.pem").open("a") as authority:
+        authority.write("  " + (folder / "node.pem").read_text())
+    exits(0, "ca.pem is ignored", "reload-tls", one.directory)
+    for spelling in ("60", "1m30s", "1.5m", "2min"):
+        must("status", one.directory, f"--wait={spelling}")
     renew_certificate(folder)
     for node in nodes:
         must("reload-tls", node.directory)
@@ -245,8 +253,7 @@ def two_groups_with_tls_and_a_durable_machine(folder):
     one.lose_disk()
     two.lose_disk()
     three.stop(kill=True)
-    steps = exits(0, "skip_indexes", "recover", three.directory, "--id=3", "--yes", "--durable")
-    expect("raftctl restore" not in steps, "the advice would lose group 7")
+    steps = exits(0, "only member", "recover", three.directory, "--id=3", "--yes", "--durable")
     three.run()
     for node in (one, two):
         for line in re.findall(r"^  raftctl join .*", steps, re.M):

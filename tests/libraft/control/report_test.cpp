@@ -6,9 +6,10 @@
 #include <stdexcept>
 #include <string>
 
-#include <libraft/detail/diagnosis.hpp>
-#include "control/advice.hpp"
-#include "control/report.hpp"
+#include "node/control/advice.hpp"
+#include "node/control/report.hpp"
+#include "protocol/hello.hpp"
+#include "protocol/phrases.hpp"
 #include "util/printable.hpp"
 
 namespace control_tests::reports {
@@ -30,15 +31,15 @@ NodeView healthy() {
                 .last_index = {9}};
   status.membership.membership =
       std::make_shared<const Membership>(Membership{{Member({1}, "a:1"), Member({2}, "b:1")}});
-  status.peers = {{.id = {2}, .match = {7}}};
-  status.member_versions = {{.id = {1}, .health = MemberHealth{.applied = {9}}},
-                            {.id = {2}, .health = MemberHealth{.applied = {6}}}};
+  status.members = {{{1}, MemberState::ok, MemberHealth{.applied = {9}}},
+                    {{2}, MemberState::ok, MemberHealth{.applied = {6}}}};
+  status.members[1].replication = Replication{.match = {7}};
   return {{.id = {1}, .cluster = {1, 2}, .address = "a:1"}, {{{{2}, "b:1", true}}}, {status}};
 }
 
 TEST_CASE("a healthy node shows who leads and who lags, and no trouble", "[control][report]") {
   NodeView view = healthy();
-  view.groups[0].member_versions[0].health->apply_delay = 9s;  // Of a stall that has ended.
+  view.groups[0].members[0].health->apply_delay = 9s;  // Of a stall that has ended.
   CHECK(report_on(view, "d", false).text ==
         "node 1 at a:1, cluster 00000000000000010000000000000002\n"
         "group 0: leader in term 0, committed 9, applied 9, version 1 (libraft 1)\n"
@@ -57,19 +58,16 @@ TEST_CASE("each trouble comes with its next command", "[control][report]") {
   const std::string wait = "raftctl status 'my dir' --wait=10m --healthy --group=0";
   const auto fails = [](Errc code) { return [code](Status& s) { s.failure = Error{code}; }; };
   const std::vector<Case> cases{
-      {[](Status& s) { s.peers[0].since_contact = 9s; }, "raftctl remove 'my dir' 2 --group=0",
-       false},
-      {[](Status& s) { s.peers[0].is_silent = true; }, "raftctl remove 'my dir' 2 --group=0",
-       false},
+      {[](Status& s) { s.members[1].state = MemberState::silent; },
+       "raftctl remove 'my dir' 2 --group=0", false},
       {[](Status& s) { s.change_waits_for = "node 2 stays a learner"; }, other_status, false},
-      {[](Status& s) { s.peers[0].snapshot_failed = true; }, other_status, false},
-      {[](Status& s) { s.member_versions[1].health->is_slow = true; }, other_status, false},
-      {[](Status& s) { s.member_versions[1].health->is_short = true; }, other_status, false},
-      {[](Status& s) { s.member_versions[1].health->is_healing = true; }, other_status, false},
-      {[](Status& s) { s.member_versions[0].health->is_slow = true; },
+      {[](Status& s) { s.members[1].replication->snapshot_failed = true; }, other_status, false},
+      {[](Status& s) { s.members[1].health->is_slow = true; }, other_status, false},
+      {[](Status& s) { s.members[1].health->is_short = true; }, other_status, false},
+      {[](Status& s) { s.members[1].health->is_healing = true; }, other_status, false},
+      {[](Status& s) { s.members[0].health->is_slow = true; },
        "raftctl transfer 'my dir' --group=0", false},
-      {[](Status& s) { s.member_versions[0].health->apply_delay = 9s, s.applied = {8}; },
-       own_status, true},
+      {[](Status& s) { s.members[0].health->apply_delay = 9s, s.applied = {8}; }, own_status, true},
       {[](Status& s) { s.shortage = Error{Errc::storage_full}; }, "df -h 'my dir'", true},
       {[](Status& s) { s.damage = Error{Errc::corrupt}; }, own_status, true},
       {[](Status& s) { s.comparison = {.verdict = StateComparison::Verdict::split}; },
@@ -79,7 +77,7 @@ TEST_CASE("each trouble comes with its next command", "[control][report]") {
       {[](Status& s) { s = {.failure = Error{Errc::corrupt}}; }, own_status, true},
       {fails(Errc::machine_failed), own_status, true},
       {[](Status& s) { s.receiving_bytes_total = 9; }, wait, false},
-      {[](Status& s) { s.member_versions[0].health->is_restoring = true; }, wait, false},
+      {[](Status& s) { s.members[0].state = MemberState::restoring; }, wait, false},
       {[](Status& s) { s.snapshot_failure = Error{Errc::storage_full}; },
        "raftctl snapshot 'my dir' --group=0", false},
       {[](Status& s) { s.version_waits_for = "node 2 holds version 1"; }, own_status, false}};
@@ -122,7 +120,7 @@ TEST_CASE("own troubles and absent voters are problems of health", "[control][re
   Status& second = view.groups[1];
   CHECK(health_problems(view).empty());
 
-  second.peers[0].since_contact = 9s;
+  second.members[1].state = MemberState::silent;
   CHECK(health_problems(view) == Problems{"voter 2 is away"});
   Membership members = *second.membership.membership;
   members.members[1].role = Role::learner;
@@ -136,7 +134,7 @@ TEST_CASE("own troubles and absent voters are problems of health", "[control][re
   second.is_removed = true;
   CHECK(health_problems(view).empty());
 
-  view.transport.peers[0].connected = false;
+  view.groups[0].members[1].state = MemberState::silent;
   view.groups[0].waiting_for = "space";
   CHECK(health_problems(view) == Problems{"waiting for space", "voter 2 is away"});
 }
@@ -146,23 +144,20 @@ TEST_CASE("own troubles and absent voters are problems of health", "[control][re
 TEST_CASE("a voter is away if it does not answer its leader", "[control][report]") {
   NodeView view = healthy();
   Status& status = view.groups[0];
-  status.member_versions[1].health.reset();
+  status.members[1].health.reset();
   CHECK(health_problems(view).empty());
-  SECTION("for an election timeout") {
-    status.peers[0].is_silent = true;
-    CHECK(detail::silent_members(status).empty());
-    status.is_asleep = true;
-    CHECK(detail::silent_members(status) == std::vector<NodeId>{{2}});
-    status.is_asleep = false;
-  }
-  SECTION("since the election") { status.peers[0].match = {}; }
+  SECTION("for an election timeout") { status.members[1].replication->is_overdue = true; }
+  SECTION("since the election") { status.members[1].replication->match = {}; }
   CHECK(health_problems(view) == std::vector<std::string>{"voter 2 is away"});
 }
 
 TEST_CASE("a peer without a cluster is no second cluster", "[control][report]") {
   const auto warns = [](const std::string& why) {
     NodeView view = healthy();
+    view.groups[0].members[1].state = MemberState::silent;
     view.transport.peers[0] = {{2}, "b:1", false, "we refused it: wrong cluster, " + why};
+    view.transport.peers[0].is_of_other_cluster =
+        is_between_clusters({Refusal::wrong_cluster, {}, {}, why});
     const Report report = report_on(view, "d", false);
     CHECK(report.own_trouble.empty());
     return report.text.find(recipe::second_cluster) != std::string::npos;
@@ -189,6 +184,7 @@ TEST_CASE("a certificate gets a warning from 30 days before its end", "[control]
 
 TEST_CASE("a peer's text brings no control byte into the report", "[control][report]") {
   NodeView view = healthy();
+  view.groups[0].members[1].state = MemberState::silent;
   view.transport.peers[0] = {{2}, "b:1", false, "\x1b[2J\nforged"};
   CHECK_THAT(report_on(view, "d", false).text,
              Contains("voter, AWAY") && Contains("not connected: \\x1b[2J\\x0aforged\n"));

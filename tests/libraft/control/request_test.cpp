@@ -4,7 +4,7 @@
 #include <string>
 #include <vector>
 
-#include "control/request.hpp"
+#include "node/control/request.hpp"
 
 namespace control_tests::requests {
 
@@ -50,7 +50,7 @@ TEST_CASE("a wrong request is refused with its fault", "[control][request]") {
       {{"add", "d", "4", "0.0.0.0:7"}, "no node can dial 0.0.0.0:7"},
       {{"add", "d", "4", "host:0"}, "no node can dial host:0"},
       {{"recover", "d", "--id=1", "--yes=no"}, "does not take '--yes=...'"},
-      {{"status", "d", "--wait=5"}, "'5' is not a duration"},
+      {{"status", "d", "--wait=5x"}, "'5x' is not a duration"},
       {{"status", "d", "--healthy"}, "--healthy needs --wait"},
       {{"status", "d", "-group=5"}, "does not take '-g...'"},
       {{"log", "d", "--count=0"}, "'0' is not a count"},

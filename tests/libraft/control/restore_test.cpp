@@ -8,7 +8,7 @@
 #include <filesystem>
 #include <fstream>
 
-#include "control/single_node.hpp"
+#include "tests/libraft/control/single_node.hpp"
 
 namespace control_tests::restores {
 
@@ -146,14 +146,11 @@ TEST_CASE_METHOD(Setting, "a group that was erased does not take the file", "[co
   server.node().async_stop_group({}, 1s, boost::asio::use_future).get();
   server.node().erase_group({}).value();
   fs::copy_file(backup, restore);
-  Counter other_counter;
-  ServerOptions waiting = alone_in(scratch / "other");
-  waiting.id = 2;
-  waiting.group.founding = wait_to_be_added();
-  const Server other(waiting, other_counter);
-  const Founding again = bootstrap_with({{1, server.address()}, {2, other.address()}});
-  server.node().start_group({.founding = again}, std::make_unique<Counter>()).value();
-  CHECK(server.group().async_propose("count", boost::asio::use_future).get().reply == "1");
+  const GroupOptions again{.founding = bootstrap_with({{1, server.address()}, {2, "127.0.0.1:2"}})};
+  const Result<Group*> started = server.node().start_group(again, std::make_unique<Counter>());
+  REQUIRE_FALSE(started);
+  CHECK_THAT(started.error().detail, Catch::Contains("was erased"));
+  CHECK(fs::exists(restore));
 }
 
 TEST_CASE_METHOD(Setting, "a program's own choice goes before the file", "[control][restore]") {

@@ -1,4 +1,4 @@
-#include "core/cluster.hpp"
+#include "tests/libraft/core/cluster.hpp"
 
 #include <algorithm>
 
@@ -45,6 +45,7 @@ void Cluster::add_node(NodeId id, const SnapshotMeta& base) {
   options.seed = setup_.seed * 100 + id.value;
   options.timing = setup_.timing;
   options.limits = setup_.limits;
+  options.tuning = setup_.tuning;
   options.pre_vote = setup_.pre_vote && !setup_.without_pre_vote.contains(id);
   options.check_quorum = setup_.check_quorum;
   options.lease_reads = setup_.lease_reads;

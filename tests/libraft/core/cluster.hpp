@@ -20,9 +20,9 @@
 
 #include "core/core.hpp"
 #include "core/invariants.hpp"
-#include "core/stored_entries.hpp"
-#include "core/violation.hpp"
 #include "sim/checkers/checkers.hpp"
+#include "tests/libraft/core/stored_entries.hpp"
+#include "tests/libraft/core/violation.hpp"
 
 namespace raft::test {
 
@@ -41,7 +41,8 @@ struct Setup {
   bool lease_reads = false;
   bool thrifty = false;
   Timing timing;
-  Limits limits{.gathered_bytes_max = 0};  ///< Each entry travels on its own.
+  Limits limits;
+  core::Tuning tuning{.gathered_bytes_max = 0};  ///< Each entry travels on its own.
   std::uint64_t seed = 1;
   Instant clock{std::chrono::hours(1)};  ///< What everybody's shows at the start.
   /// Of a hundred messages so many are lost, and as many delivered twice: of those that settle()

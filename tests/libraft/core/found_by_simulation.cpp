@@ -1,7 +1,7 @@
 // Bugs of this very implementation that the simulator found, each cut down to the few steps that
-// matter. Those of the layer above stand in tests/replica/found_by_simulation_test.cpp.
-#include "core/changes.hpp"
-#include "core/scenario.hpp"
+// matter. Those of the layer above stand in tests/libraft/replica/found_by_simulation_test.cpp.
+#include "tests/libraft/core/changes.hpp"
+#include "tests/libraft/core/scenario.hpp"
 
 namespace raft::test {
 namespace {
@@ -66,7 +66,7 @@ TEST_CASE("found 2: a change of what is already so is answered below the base",
 TEST_CASE("found 3: with a window of one append a second lost answer is found out, too",
           "[found-3][flow]") {
   Setup setup;
-  setup.limits.inflight_appends_max = 1;
+  setup.tuning.inflight_appends_max = 1;
   Cluster cluster(setup);
   cluster.elect(n1);
   converge(cluster);

@@ -4,8 +4,8 @@
 // applied twice.
 //
 // Those that are not here are shown by scenarios, or concern files, connections or threads.
-#include "core/changes.hpp"
-#include "core/scenario.hpp"
+#include "tests/libraft/core/changes.hpp"
+#include "tests/libraft/core/scenario.hpp"
 
 namespace raft::test {
 namespace {
@@ -322,9 +322,9 @@ TEST_CASE("past bug 17: a crash between a snapshot, its hard state and the log",
 TEST_CASE("past bug 18: appends are contiguous wherever limits cut them", "[bug-18][past-bugs]") {
   for (const std::size_t bytes : {1u, 90u, 200u, 1'000u}) {
     Setup setup;
-    setup.limits.append_bytes_max = bytes;
+    setup.tuning.append_bytes_max = bytes;
     setup.limits.log_cache_bytes = 300;  // Some entries come from the disk, some from memory.
-    setup.limits.inflight_appends_max = 3;
+    setup.tuning.inflight_appends_max = 3;
     Cluster cluster(setup);
     cluster.elect(n1);
     cluster.isolate(n3);
@@ -584,7 +584,7 @@ TEST_CASE("past bug 28: a transfer is interrupted, and the same node is elected 
 TEST_CASE("past bug 31: a follower's disk stalls and recovers", "[bug-31][past-bugs]") {
   for_each_variant([](const Variant& variant) {
     Setup setup = variant.apply();
-    setup.limits.inflight_appends_max = 4;
+    setup.tuning.inflight_appends_max = 4;
     Cluster cluster(setup);
     cluster.elect(n1);
     converge(cluster);
@@ -646,7 +646,7 @@ TEST_CASE("past bug 33: of two members the one being removed dies before it hear
 // etcd raft PR 54: bytes in flight were never given back.
 TEST_CASE("past bug 38: rejections and lost connections free the window", "[bug-38][past-bugs]") {
   Setup setup;
-  setup.limits.inflight_bytes_max = 1'000;
+  setup.tuning.inflight_bytes_max = 1'000;
   Cluster cluster(setup);
   cluster.elect(n1);
   converge(cluster);

@@ -1,5 +1,5 @@
 // What is committed, and when (CM). Each would acknowledge what can still be lost if it failed.
-#include "core/scenario.hpp"
+#include "tests/libraft/core/scenario.hpp"
 
 namespace raft::test {
 namespace {
@@ -9,7 +9,7 @@ namespace {
 Setup figure_8(const Variant& variant) {
   Setup setup = variant.apply();
   setup.voters = {n1, n2, n3, n4, n5};
-  setup.limits.append_bytes_max = 1;  // One entry per append.
+  setup.tuning.append_bytes_max = 1;  // One entry per append.
   setup.logs = {{n1, {1, 2}}, {n2, {1, 2}}, {n3, {1}}, {n4, {1}}, {n5, {1, 3}}};
   setup.terms = {{n1, 3}, {n2, 3}, {n3, 3}, {n4, 3}};
   return setup;

@@ -1,6 +1,6 @@
 // Flow control and overload (FC). Each would let memory grow without bound, or a stream stop for
 // ever, if it failed.
-#include "core/scenario.hpp"
+#include "tests/libraft/core/scenario.hpp"
 
 namespace raft::test {
 namespace {
@@ -23,13 +23,13 @@ int propose_until_busy(Cluster& cluster, NodeId leader) {
 
 Setup small_window() {
   Setup setup;
-  setup.limits.inflight_appends_max = 2;
+  setup.tuning.inflight_appends_max = 2;
   return setup;
 }
 
-Setup gathering(std::size_t bytes_max = Limits().gathered_bytes_max) {
+Setup gathering(std::size_t bytes_max = core::Tuning().gathered_bytes_max) {
   Setup setup;
-  setup.limits.gathered_bytes_max = bytes_max;
+  setup.tuning.gathered_bytes_max = bytes_max;
   return setup;
 }
 
@@ -134,7 +134,7 @@ TEST_CASE("FC-05 the log of a leader without a majority is bounded", "[FC-05][fl
 TEST_CASE("FC-06 a slow machine is handed entries up to a limit of bytes", "[FC-06][flow]") {
   for_each_variant([](const Variant& variant) {
     Setup setup = variant.apply();
-    setup.limits.apply_bytes_max = 500;
+    setup.tuning.apply_bytes_max = 500;
     Cluster cluster(setup);
     cluster.elect(n1);
     REQUIRE(cluster.run_until([&] { return cluster.is_converged(); }));
@@ -157,7 +157,7 @@ TEST_CASE("the next entries are read while the last ones are applied", "[flow]")
   log.term_runs = {{index(1), Term{1}}};
   core::Options options;
   options.id = n1;
-  options.limits.apply_bytes_max = 10 * size_of(Entry{});
+  options.tuning.apply_bytes_max = 10 * size_of(Entry{});
   core::Core core(options, {log, Index{}}, Instant{});
 
   const core::LogFetch fetch = core.take_ready({}).fetch.at(0);
@@ -338,8 +338,8 @@ TEST_CASE("found 15: to a disk that stands still no more is sent than may be in 
           "[found-15][flow]") {
   for_each_variant([](const Variant& variant) {
     Setup setup = variant.apply();
-    setup.limits.inflight_bytes_max = 4'000;
-    setup.limits.append_bytes_max = 1'000;
+    setup.tuning.inflight_bytes_max = 4'000;
+    setup.tuning.append_bytes_max = 1'000;
     Cluster cluster(setup);
     cluster.elect(n1);
     REQUIRE(cluster.run_until([&] { return cluster.is_converged(); }));

@@ -1,7 +1,7 @@
 // Learners (LN). Each would let a node count that has not got the log, or keep one out that has, if
 // it failed.
-#include "core/changes.hpp"
-#include "core/scenario.hpp"
+#include "tests/libraft/core/changes.hpp"
+#include "tests/libraft/core/scenario.hpp"
 
 namespace raft::test {
 namespace {
@@ -198,8 +198,8 @@ TEST_CASE("LN-07 a learner is promoted in an idle group however long it took to 
           "[LN-07][learner]") {
   Setup setup;
   setup.strangers = {n4};
-  setup.limits.append_bytes_max = 1;
-  setup.limits.inflight_appends_max = 1;
+  setup.tuning.append_bytes_max = 1;
+  setup.tuning.inflight_appends_max = 1;
   Cluster cluster(setup);
   cluster.elect(n1);
   propose_many(cluster, n1, 50);

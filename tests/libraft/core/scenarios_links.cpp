@@ -1,7 +1,8 @@
 // Transfers, promotions and removals beside a missing link. Each would turn an ordinary request
 // into an outage if it failed.
-#include "core/changes.hpp"
-#include "core/scenario.hpp"
+#include "core/describe.hpp"
+#include "tests/libraft/core/changes.hpp"
+#include "tests/libraft/core/scenario.hpp"
 
 namespace raft::test::links {
 
@@ -135,13 +136,13 @@ TEST_CASE("a learner that reaches no majority does not enlarge the majority", "[
   cluster.run_for(1s);
   REQUIRE_FALSE(cluster.noted(n1, NoteKind::learner_promoted));
   for (const NodeId id : {n1, n4}) {
-    CHECK(cluster.core(id).change_waits_for() ==
+    CHECK(describe(cluster.core(id).change_waits_for()) ==
           "node 4 stays a learner until it reaches a majority of the voters");
   }
   SECTION("until it does") { cluster.decline(n4, false); }
   SECTION("unless it is promoted on request") { REQUIRE(cluster.change(n1, promoting({n4}))); }
   CHECK(cluster.run_until([&] { return is_complete(cluster, "1 2 3 4"); }, 200ms));
-  CHECK(cluster.core(n1).change_waits_for().empty());
+  CHECK(describe(cluster.core(n1).change_waits_for()).empty());
 }
 
 // Would catch a promotion while the report says "restoring", and so cannot say more.
@@ -229,11 +230,11 @@ TEST_CASE("a leader keeps its vote while all new voters decline", "[membership]"
   const std::string why =
       "node 1 keeps its vote until one of the new voters (2, 3) reaches a majority of both the old "
       "and the new voters";
-  for (const NodeId id : cluster.ids()) CHECK(cluster.core(id).change_waits_for() == why);
+  for (const NodeId id : cluster.ids()) CHECK(describe(cluster.core(id).change_waits_for()) == why);
   CHECK(cluster.change(n1, removing({n2})).error().detail.ends_with(why));
   cluster.decline(n3, false);
   CHECK(cluster.run_until([&] { return cluster.leader() == n3; }, 100ms));
-  CHECK(cluster.core(n3).change_waits_for().empty());
+  CHECK(describe(cluster.core(n3).change_waits_for()).empty());
 }
 
 // Would catch a leader that takes a restart or a healing for a mended link.

@@ -1,6 +1,6 @@
 // Log replication (RP). Each would let logs differ for ever, or lose what was acknowledged, if it
 // failed.
-#include "core/scenario.hpp"
+#include "tests/libraft/core/scenario.hpp"
 
 namespace raft::test {
 namespace {
@@ -299,7 +299,7 @@ TEST_CASE("RP-15 appends are packed up to their limit", "[RP-15][replication]") 
   for_each_variant([](const Variant& variant) {
     for (const std::size_t total : {999u, 1000u, 1001u}) {
       Setup setup = variant.apply();
-      setup.limits.append_bytes_max = 1000;
+      setup.tuning.append_bytes_max = 1000;
       Cluster cluster(setup);
       lead(cluster, n1);
       const std::size_t header = size_of(Entry{});

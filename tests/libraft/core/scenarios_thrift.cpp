@@ -1,5 +1,5 @@
 // A thrifty leader: what it defers, and that nothing waits for longer than a tick.
-#include "core/scenario.hpp"
+#include "tests/libraft/core/scenario.hpp"
 
 namespace raft::test {
 namespace {
@@ -7,7 +7,7 @@ namespace {
 Setup thrifty() {
   Setup setup;
   setup.thrifty = true;
-  setup.limits.append_bytes_max = 1'000;
+  setup.tuning.append_bytes_max = 1'000;
   setup.strangers = {n4};
   return setup;
 }

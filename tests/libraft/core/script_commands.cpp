@@ -1,4 +1,4 @@
-#include "core/script_commands.hpp"
+#include "tests/libraft/core/script_commands.hpp"
 
 #include <algorithm>
 #include <stdexcept>
@@ -142,10 +142,10 @@ void Conversation::set_options(Words& words) {
                                                 {"check_quorum", &setup_.check_quorum},
                                                 {"lease_reads", &setup_.lease_reads}};
     const std::map<std::string, std::size_t*> limits{
-        {"append_bytes_max", &setup_.limits.append_bytes_max},
-        {"inflight_appends_max", &setup_.limits.inflight_appends_max},
+        {"append_bytes_max", &setup_.tuning.append_bytes_max},
+        {"inflight_appends_max", &setup_.tuning.inflight_appends_max},
         {"uncommitted_bytes_max", &setup_.limits.uncommitted_bytes_max},
-        {"apply_bytes_max", &setup_.limits.apply_bytes_max},
+        {"apply_bytes_max", &setup_.tuning.apply_bytes_max},
         {"log_cache_bytes", &setup_.limits.log_cache_bytes}};
     if (switches.contains(name) && (value == "on" || value == "off")) {
       *switches.at(name) = value == "on";

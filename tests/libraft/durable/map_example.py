@@ -7,11 +7,13 @@ from rig.ports import HOST, take_ports
 from rig.process import Console, scratch
 
 LONGEST = "k" * 65_535
+UNKNOWN = 'error: the state machine does not know the command "{}"'
 REQUESTS = [
-    ("", "unknown command"), ("mul n 2", "unknown command"), ("add\0 n 1", "unknown command"),
-    ("add ", "bad name"), ("del ", "bad name"), ("get ", "bad name"),
-    (f"add {LONGEST}k 1", "bad name"), (f"del {LONGEST}k", "bad name"),
-    (f"get {LONGEST}k", "bad name"), ("add n", "bad amount"), ("add n " + "9" * 30, "bad amount"),
+    ("", UNKNOWN.format("")), ("mul n 2", UNKNOWN.format("mul n 2")),
+    ("add\0 n 1", UNKNOWN.format("add\\x00 n 1")),
+    ("add ", "bad name"), ("del ", "bad name"), ("get ", "0"),
+    (f"add {LONGEST}k 1", "bad name"), (f"del {LONGEST}k", "0"),
+    (f"get {LONGEST}k", "0"), ("add n", "bad amount"), ("add n " + "9" * 30, "bad amount"),
     ("del absent", "0"), ("get absent", "0"), ("add \0 1", "1"), ("del \0", "1"),
     (f"add {LONGEST} 7", "7"), (f"del {LONGEST}", "7"),
 ]

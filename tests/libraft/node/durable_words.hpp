@@ -42,6 +42,7 @@ class DurableWords final : public raft::DurableStateMachine {
   raft::Result<void> commit(raft::Index applied, std::span<const raft::MetaRecord> meta) override;
   raft::Result<std::vector<raft::MetaRecord>> load_meta() override;
   raft::Index durable_index() const override { return disk_.applied(); }
+  bool has_prior_state() const override { return false; }
   void request_durable(raft::Index upto) override;
   raft::Result<void> restore(raft::SnapshotReader& snapshot, raft::Index applied,
                              std::span<const raft::MetaRecord> meta) override;

@@ -19,9 +19,9 @@
 #include <thread>
 
 #include <libraft/node.hpp>
-#include "node/services.hpp"
-#include "support/certificates.hpp"
-#include "support/wait_until.hpp"
+#include "tests/libraft/node/services.hpp"
+#include "tests/support/certificates.hpp"
+#include "tests/support/wait_until.hpp"
 
 namespace embedding_cases {
 /// A token that starts nothing, and returns what asio::cancel_after makes its timer on.
@@ -116,8 +116,11 @@ TEST_CASE("a request that waits for the bootstrap is told what is missing", "[em
   raft::Server& one = servers.start(1, raft::bootstrap_with({{1, own.address()}, {2, closed}}));
   test_support::wait_until([&] { return !one.status().waiting_for.empty(); });
   const raft::Duration soon = std::chrono::milliseconds(50);
-  CHECK_THAT(text_of(one.group().async_propose("one", soon, as_result(asio::use_future)).get()),
-             StartsWith("no_leader: waiting for node 2 at " + closed));
+  const auto refused = one.group().async_propose("one", soon, as_result(asio::use_future)).get();
+  CHECK_THAT(text_of(refused), StartsWith("no_leader: waiting for node 2 at " + closed));
+  CHECK(refused.error().cause == raft::Cause::not_started);
+  CHECK_THROWS_WITH(one.propose("one", soon),
+                    Contains("(waiting for node 2") && !Contains("; waiting for"));
 }
 
 TEST_CASE("as_result keeps the executor and the cancellation of its token", "[embedding]") {

@@ -4,7 +4,7 @@
 #include <filesystem>
 #include <mutex>
 
-#include "node/group_nodes.hpp"
+#include "tests/libraft/node/group_nodes.hpp"
 
 namespace group_deletion_cases {
 namespace {
@@ -94,22 +94,20 @@ TEST_CASE("a node that misses a deletion does not disturb the group's successor"
   CHECK(nodes.node(3).stored_groups().value() == Ids{{1}, {3}});
 }
 
-TEST_CASE("a bootstrap on an erased id warns once, and a join does not", "[node][deletion]") {
-  std::mutex mutex;
-  int warnings = 0;
+TEST_CASE("a bootstrap on an erased id is refused, and a join repairs it", "[node][deletion]") {
   GroupNodes nodes;
-  nodes.log = [&](raft::LogLevel level, std::string_view, std::string_view line) {
-    const std::lock_guard lock(mutex);
-    if (level == raft::LogLevel::warning && line.find("a new id") != line.npos) ++warnings;
-  };
   form_groups(nodes);
-  nodes.erase(3, 2);
-  const bool has_list = GENERATE(false, true);
-  nodes.start(3, 2, has_list ? nodes.list({1, 2, 3}) : test::join(nodes.address(1)));
-  nodes.run_until([&] { return nodes.words(3, 2).size() == 1; });
-  nodes.propose(3, 2, "repaired");
-  const std::lock_guard lock(mutex);
-  CHECK(warnings == (has_list ? 1 : 0));
+  const std::uint64_t id = GENERATE(1U, 3U);
+  nodes.erase(id, 2);
+  raft::Founding how = nodes.list({1, 2, 3});
+  test::Words words;
+  const auto started = nodes.node(id).start_group({.group = {2}, .founding = how}, words);
+  REQUIRE_FALSE(started);
+  CHECK(started.code() == raft::Errc::conflict);
+  how.join = {nodes.address(2)};
+  nodes.start(id, 2, how);
+  nodes.run_until([&] { return nodes.words(id, 2).size() == 1; });
+  nodes.propose(id, 2, "repaired");
 }
 
 }  // namespace group_deletion_cases

@@ -3,10 +3,10 @@
 #include <catch2/catch.hpp>
 #include <filesystem>
 
-#include "node/group_nodes.hpp"
 #include "node/group_ports.hpp"
 #include "replica/lifecycle/group_phase.hpp"
-#include "storage/scripted_engine.hpp"
+#include "tests/libraft/node/group_nodes.hpp"
+#include "tests/libraft/storage/scripted_engine.hpp"
 
 using boost::system::error_code;
 using Catch::Contains;
@@ -204,7 +204,6 @@ TEST_CASE("slow machines do not hold up that of another group", "[node][group-li
 // The returning replica reads its own removal in the log, with and without having had it before.
 TEST_CASE("a shard moves to another node and back without a restart", "[node][group-life]") {
   GroupNodes nodes;
-  nodes.options.limits.append_bytes_max = 1;
   form_shards(nodes);
   nodes.open(4);
   nodes.start(4, 2, to_be_added);
@@ -216,7 +215,9 @@ TEST_CASE("a shard moves to another node and back without a restart", "[node][gr
   if (hears_of_removal) nodes.run_until([&] { return nodes.failures(3).contains(2); });
   nodes.erase(3, 2);
   CHECK(nodes.node(3).stored_groups().value() == Ids{{1}});
-  nodes.propose(4, 2, "away");
+  // It fills an append, so the removal reaches the returning replica before its new membership.
+  const std::string away(std::size_t{1} << 20, 'a');
+  nodes.propose(4, 2, away);
 
   if (GENERATE(true, false)) {
     nodes.start(3, 2, to_be_added);
@@ -229,7 +230,7 @@ TEST_CASE("a shard moves to another node and back without a restart", "[node][gr
   nodes.stop(1);
   nodes.propose(3, 2, "back");
   CHECK(nodes.read(3, 2) == 3);
-  CHECK(nodes.words(3, 2) == Strings{"first", "away", "back"});
+  CHECK((nodes.words(3, 2) == Strings{"first", away, "back"}));
   nodes.propose(3, 1, "all the time");
   CHECK(nodes.failures(3).empty());
 }
@@ -364,30 +365,19 @@ TEST_CASE("a volatile machine has no store to found a group on", "[node][group-l
   nodes.propose(1, 1, "first");
 }
 
-// The founder's term is the lowest: it was stopped before the others elected a leader.
-TEST_CASE("a dropped group leaves no files, and a new one of its id is empty",
+TEST_CASE("a dropped group leaves no files, and its id is not bootstrapped again",
           "[node][group-life]") {
   GroupNodes nodes;
   form_shards(nodes);
   for (std::uint64_t id = 1; id <= 3; ++id) take_snapshot(nodes, id, 2);
-  nodes.erase(1, 2);
-  for (const std::uint64_t id : {2U, 3U, 2U}) {
-    nodes.propose(id, 2, "old");
-    nodes.outcome([&](auto done) { nodes.group(id, 2).async_transfer_leadership({id}, done); });
-  }
-  nodes.start(1, 2, nodes.list({1, 2, 3}));
-  nodes.run_until([&] { return !nodes.group(1, 2).status().waiting_for.empty(); });
-  CHECK_THAT(nodes.group(1, 2).status().waiting_for, Contains("node 2 still has the group"));
-
-  for (std::uint64_t id = 2; id <= 3; ++id) nodes.erase(id, 2);
+  for (std::uint64_t id = 1; id <= 3; ++id) nodes.erase(id, 2);
   for (std::uint64_t id = 1; id <= 3; ++id) {
+    test::Words words;
+    const raft::GroupOptions again{.group = {2}, .founding = nodes.list({1, 2, 3})};
+    CHECK(nodes.node(id).start_group(again, words).code() == Errc::conflict);
     CHECK(std::filesystem::is_empty(nodes.directory(id) + "/snapshots"));
     CHECK(nodes.node(id).stored_groups().value() == Ids{{1}});
   }
-  for (std::uint64_t id = 2; id <= 3; ++id) nodes.start(id, 2, nodes.list({1, 2, 3}));
-  nodes.propose(2, 2, "new");
-  for (std::uint64_t id = 1; id <= 3; ++id) CHECK(nodes.read(id, 2) == 1);
-  CHECK(nodes.words(3, 2) == Strings{"new"});
 }
 
 TEST_CASE("shards in a ring are founded whatever the order of their starts", "[node][group-life]") {

@@ -9,7 +9,7 @@
 #include <filesystem>
 #include <thread>
 
-#include "node/nodes.hpp"
+#include "tests/libraft/node/nodes.hpp"
 
 using boost::system::error_code;
 using raft::Errc;
@@ -202,6 +202,7 @@ TEST_CASE("a node that nobody could dial is refused", "[node]") {
   }
   options.listen = "0.0.0.0:0";
   options.advertise = "127.0.0.1:7001";
+  options.trusts_network = true;
   CHECK(raft::Node::open(context, options));
 }
 

@@ -8,10 +8,10 @@
 #include <map>
 #include <optional>
 
-#include "node/durable_words.hpp"
 #include "node/index_skip.hpp"
-#include "node/nodes.hpp"
 #include "storage/snapshot_format.hpp"
+#include "tests/libraft/node/durable_words.hpp"
+#include "tests/libraft/node/nodes.hpp"
 
 using boost::system::error_code;
 using raft::Errc;
@@ -25,6 +25,10 @@ std::string bytes_of(const fs::path& file) {
   std::string bytes(fs::file_size(file), '\0');
   std::ifstream(file, std::ios::binary).read(bytes.data(), std::ssize(bytes));
   return bytes;
+}
+
+std::string recovery_mark(const std::string& directory) {
+  return directory + "/snapshots/state-00000000000000000000.recovered";
 }
 
 void write(const fs::path& file, const std::string& bytes) {
@@ -301,17 +305,20 @@ TEST_CASE("a durable machine is recovered, and restored from a backup of a volat
   group.founding = test::bootstrap();
   group.founding.backup = folder.path() + "/backup";
   std::vector<std::unique_ptr<test::DurableWords>> machines;
+  raft::Index last;
   for (std::size_t words = 30; words <= 31; ++words) {
     auto& machine = *machines.emplace_back(std::make_unique<test::DurableWords>(disk));
     auto node = raft::Node::open(nodes.context(), options);
     REQUIRE(node);
     const auto started = (*node)->start_group(group, machine);
     if (!started) FAIL(started.error().detail);
-    std::optional<std::string> reply;
-    (*started)->async_propose(
-        "more", [&](error_code, const raft::Applied& applied) { reply = applied.reply; });
-    nodes.run_until([&] { return reply.has_value(); });
-    CHECK(*reply == std::to_string(words + 1));
+    std::optional<raft::Applied> done;
+    (*started)->async_propose("more",
+                              [&](error_code, const raft::Applied& applied) { done = applied; });
+    nodes.run_until([&] { return done.has_value(); });
+    CHECK(done->reply == std::to_string(words + 1));
+    CHECK(distance(std::exchange(last, done->id.index), done->id.index) >
+          raft::skipped_indexes_min);
     node->reset();
     REQUIRE(raft::recover(options.data_dir, {2}, MachineKind::is_durable));
   }
@@ -359,8 +366,6 @@ TEST_CASE("inspection and recovery judge a survivor by the same marks", "[node][
     CHECK_THAT(found.findings.front(), Catch::Matchers::Contains(file));
     REQUIRE_FALSE(recovered);
     CHECK(recovered.error().detail == found.findings.front());
-    test::Words words;
-    CHECK_FALSE(raft::skip_indexes(directory, words));
     return;
   }
   CHECK(found.findings.empty());
@@ -382,18 +387,35 @@ TEST_CASE("a recovered node skips the indexes of its former cluster", "[node][of
   nodes.stop(1);
   nodes.stop(2);
 
-  test::Words early;
-  CHECK(raft::skip_indexes(nodes.directory(3), early).code() == Errc::conflict);
-  CHECK(early.words().empty());
-  CHECK(raft::skip_indexes(nodes.directory(7), early).code() == Errc::data_missing);
   REQUIRE(raft::recover(nodes.directory(3), {3}, MachineKind::is_volatile));
-  for (int times = GENERATE(1, 2); times > 0; --times) {
-    test::Words words;
-    CHECK(raft::skip_indexes(nodes.directory(3), words).value() > given);
-  }
-  CHECK(inspect(nodes.directory(3)).findings.empty());
+  const std::string mark = recovery_mark(nodes.directory(3));
   nodes.start(3, {});
+  CHECK_FALSE(fs::exists(mark));
   const raft::Applied next = nodes.propose(3, "word").second;
   CHECK(next.reply == "121");
   CHECK(next.id.index > given);
+
+  // A crash may keep the mark. Without it, a restart skips nothing.
+  nodes.stop(3);
+  const bool is_kept = GENERATE(false, true);
+  if (is_kept) write(mark, "");
+  CHECK(inspect(nodes.directory(3)).findings.empty());
+  nodes.start(3, {});
+  const raft::Applied later = nodes.propose(3, "word").second;
+  CHECK(later.reply == "122");
+  CHECK((distance(next.id.index, later.id.index) > 100) == is_kept);
+}
+
+// Would catch a member that applies uncommitted entries, and leaves its cluster's log behind.
+TEST_CASE("a recovery that was cut off after its mark changes nothing", "[node][offline]") {
+  test::Nodes nodes;
+  nodes.form_cluster(3);
+  REQUIRE(nodes.propose(3, "one").second.reply == "1");
+  catch_up(nodes, 3, nodes.leader());
+  nodes.stop(3);
+  write(recovery_mark(nodes.directory(3)), "");
+  nodes.start(3, {});
+  CHECK_FALSE(fs::exists(recovery_mark(nodes.directory(3))));
+  CHECK(nodes[3].group->status().last_index.value < 100);
+  nodes.run_until([&] { return nodes[3].words.words().size() == 1; });
 }

@@ -5,7 +5,7 @@
 #include <set>
 
 #include <libraft/offline.hpp>
-#include "node/group_nodes.hpp"
+#include "tests/libraft/node/group_nodes.hpp"
 
 namespace recovery_test {
 
@@ -101,6 +101,7 @@ TEST_CASE("a group without a majority is recovered while another one serves", "[
   CHECK(node.recover_group({7}, {3}, machine).code() == Errc::data_missing);
   REQUIRE(node.recover_group({1}, {3}, machine));
   CHECK(node.recover_group({1}, {3}, machine).code() == Errc::conflict);
+  CHECK(node.recover_group({1}, {4}, machine).code() == Errc::invalid_argument);  // It is used.
 
   raft::GroupOptions lost;
   lost.group = {1};

@@ -3,7 +3,7 @@
 #include <chrono>
 #include <filesystem>
 
-#include "node/group_nodes.hpp"
+#include "tests/libraft/node/group_nodes.hpp"
 
 namespace test::replacement_cases {
 
@@ -168,8 +168,8 @@ TEST_CASE("a node of many groups gets a new disk, and a shard moves away and bac
 TEST_CASE("a replaced disk that returns does not stop a group whose id was used before",
           "[node][replacement]") {
   GroupNodes nodes;
-  for (std::uint64_t id = 1; id <= 4; ++id) nodes.open(id);
-  found(nodes, 1, {1, 2, 3, 4});
+  for (std::uint64_t id = 1; id <= 5; ++id) nodes.open(id);
+  found(nodes, 1, {1, 2, 3, 4, 5});
   found(nodes, 2, {1, 2, 3});
   found(nodes, 7, {1, 2, 3, 4});
   nodes.remove(1, 7, 4);
@@ -178,14 +178,18 @@ TEST_CASE("a replaced disk that returns does not stop a group whose id was used 
   replace_disk(nodes, 3);
   for (const std::uint64_t id : {1u, 2u, 4u}) nodes.erase(id, 7);
   rejoin(nodes, 3, 2, {1, 2, 3});
-  found(nodes, 7, {2, 3, 4});
+  // Two nodes that never had the group use its id again. Node 4 may not bootstrap it, so it waits.
+  for (const std::uint64_t id : {3u, 5u}) nodes.start(id, 7, nodes.list({3, 4, 5}));
+  nodes.start(4, 7, raft::wait_to_be_added());
+  nodes.propose(3, 7, "first");
+  for (const std::uint64_t id : {4u, 5u}) REQUIRE(nodes.read(id, 7) == 1);
 
   nodes.stop(3);
   std::filesystem::remove_all(nodes.directory(3));
   std::filesystem::rename(nodes.directory(3) + "-old", nodes.directory(3));
   nodes.open(3);
   for (const std::uint64_t group : {7u, 1u}) nodes.start(3, group);
-  nodes.run_until([&] { return nodes.group(4, 1).status().voters_reached == 4; });
+  nodes.run_until([&] { return nodes.group(4, 1).status().voters_reached == 5; });
   watch(nodes);
   REQUIRE(nodes.failures(4).empty());
   nodes.propose(4, 7, "second");

@@ -18,7 +18,7 @@ class RestoringPort final : public detail::ServerPort {
   Result<void> change_membership(const MembershipChange&, Time until) override {
     sleep(std::min(default_deadline, time_until(until)));
     if (now_ >= Time(minutes(2))) return {};
-    return Error{Errc::conflict, "node 2 is restoring its state"};
+    return Error{Errc::conflict, "node 2 is restoring its state", Cause::member_restoring};
   }
 
   bool is_own_thread() const override { return false; }

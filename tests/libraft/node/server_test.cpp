@@ -14,7 +14,7 @@
 #include <thread>
 
 #include <libraft/node.hpp>
-#include "node/nodes.hpp"
+#include "tests/libraft/node/nodes.hpp"
 
 namespace {
 
@@ -199,9 +199,11 @@ TEST_CASE("a server's options are refused in one sentence", "[node][server]") {
   const raft::ServerOptions good{.id = 1, .data_dir = folder.path(), .members = free_members(3)};
   raft::ServerOptions options = good;
   options.id = 4;
-  CHECK(sentence_of(options) == "node 4 is not among the members 1, 2, 3");
+  CHECK(sentence_of(options) ==
+        "node 4 is not among the members 1, 2, 3: add its own address to the list");
   options.id = 0;
-  CHECK(sentence_of(options) == "node 0 is not among the members 1, 2, 3");
+  CHECK(sentence_of(options) ==
+        "node 0 is not among the members 1, 2, 3: add its own address to the list");
   options = good;
   options.members[2] = options.members[3];
   CHECK(sentence_of(options) == "two members have the address " + options.members[3]);

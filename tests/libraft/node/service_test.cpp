@@ -7,8 +7,8 @@
 #include <thread>
 #include <vector>
 
-#include "node/services.hpp"
-#include "support/wait_until.hpp"
+#include "tests/libraft/node/services.hpp"
+#include "tests/support/wait_until.hpp"
 
 namespace service_cases {
 namespace {
@@ -41,8 +41,8 @@ TEST_CASE("any server changes the members and the leader, and its status shows i
   servers.count(2);  // Through the new leader.
   CHECK(servers[2].status().leader == raft::NodeId{3});
   CHECK(servers[3].await_leadership() == servers[3].status().term);
-  CHECK(servers[3].status().health_of({3}).has_value());
-  CHECK_FALSE(servers[3].status().health_of({9}).has_value());
+  CHECK(servers[3].status().member({3}).health.has_value());
+  CHECK_FALSE(servers[3].status().member({9}).health.has_value());
 
   servers[2].remove_member(3);
   CHECK(servers.members(2) == "1 2");

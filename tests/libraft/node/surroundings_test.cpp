@@ -1,5 +1,5 @@
-// A node whose process has a small disk, or changes its directory. The shim of tests/system is part
-// of this program.
+// A node whose process has a small disk, or changes its directory. The shim of
+// tests/kvserver/system is part of this program.
 #include <algorithm>
 #include <boost/asio/io_context.hpp>
 #include <catch2/catch.hpp>
@@ -10,8 +10,8 @@
 #include <libraft/file_snapshot.hpp>
 #include <libraft/node.hpp>
 #include <libraft/ordered_map.hpp>
-#include "storage/temporary_folder.hpp"
-#include "support/certificates.hpp"
+#include "tests/libraft/storage/temporary_folder.hpp"
+#include "tests/support/certificates.hpp"
 
 namespace raft::surroundings_cases {
 namespace {
@@ -145,8 +145,7 @@ TEST_CASE("a map keeps its folder when the process changes its directory", "[nod
   const WorkingFolder here;
   auto map = open_disk_map("map").value();
   here.leave();
-  map->select("key");
-  map->put("value");
+  map->put("key", "value").value();
   REQUIRE(map->commit(Index{1}, {}));
   map.reset();
   CHECK(verify_disk_map("../map").value() == Index{1});

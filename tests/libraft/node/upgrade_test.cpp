@@ -1,15 +1,17 @@
 // Real nodes whose state machine gets a new command, upgraded one by one.
+#include <array>
 #include <catch2/catch.hpp>
 #include <fstream>
 #include <map>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 
 #include <libraft/offline.hpp>
 #include <libraft/server.hpp>
-#include "node/durable_words.hpp"
-#include "node/nodes.hpp"
+#include "tests/libraft/node/durable_words.hpp"
+#include "tests/libraft/node/nodes.hpp"
 
 namespace upgrade_test {
 
@@ -27,6 +29,18 @@ class Number final : public raft::MemoryMachine {
  public:
   explicit Number(std::uint32_t release) : release_(release) {}
 
+  template <std::uint32_t release>
+  static std::optional<std::uint32_t> version_of(raft::BytesView command) {
+    if (command == "throw") throw std::runtime_error("no syntax");
+    if (command == "add") return 1;
+    if (command == "double" && release >= 2) return 2;
+    return std::nullopt;
+  }
+  raft::KnownCommands known_commands() const override {
+    if (!names_commands) return {};
+    return release_ >= 2 ? version_of<2> : version_of<1>;
+  }
+
   raft::Bytes apply(const raft::AppliedEntry& entry) override {
     if (entry.command == "add") {
       number += 1;
@@ -42,6 +56,7 @@ class Number final : public raft::MemoryMachine {
   bool may_block() const override { return false; }
 
   int number = 0;
+  bool names_commands = false;
 
  private:
   std::uint32_t release_;
@@ -70,6 +85,7 @@ class Releases {
   Process& open(std::uint64_t id, std::uint32_t version) {
     stop(id);
     Process& process = *(processes_[id] = std::make_unique<Process>(version));
+    process.machine.names_commands = naming.contains(id);
     raft::NodeOptions options;
     options.id = {id};
     options.data_dir = loop_.directory(id);
@@ -126,6 +142,23 @@ class Releases {
     return answer.value_or("");
   }
 
+  /// "code: text" of the error, for a proposal without a session.
+  std::string refusal(std::uint64_t id, const std::string& command) {
+    std::optional<raft::Result<raft::Applied>> answer;
+    (*this)[id].group->async_propose(
+        command, raft::as_result([&](const raft::Result<raft::Applied>& done) { answer = done; }));
+    run_until([&] { return answer.has_value(); });
+    return *answer ? "none" : raft::to_string(answer->code()) + (": " + answer->error().detail);
+  }
+  void let_lead(std::uint64_t id) {
+    run_until([&] {
+      std::optional<error_code> told;
+      (*this)[id].group->async_transfer_leadership({id}, [&](error_code error) { told = error; });
+      run_until([&] { return told.has_value(); });
+      return !*told;
+    });
+  }
+
   raft::Status status(std::uint64_t id) { return (*this)[id].group->status(); }
   void run_until(const std::function<bool()>& condition) { loop_.run_until(condition); }
   void await_version(std::uint64_t id, ClusterVersion version) {
@@ -141,6 +174,8 @@ class Releases {
 
   Process& operator[](std::uint64_t id) { return *processes_.at(id); }
   test::Nodes& loop() { return loop_; }
+
+  std::set<std::uint64_t> naming;  ///< The nodes whose next machines have known_commands().
 
  private:
   test::Nodes loop_;
@@ -349,6 +384,89 @@ TEST_CASE("a server names the members that keep a command from running", "[node]
   CHECK(server.execute_at_version(1, "add") == "1 at 1");
   CHECK_THROWS_WITH(server.execute_at_version(2, "double"),
                     Contains("node 1 holds version 1 (libraft 4)"));
+}
+
+// The function cannot reach the state.
+static_assert(!std::is_constructible_v<
+              raft::KnownCommands, std::function<std::optional<std::uint32_t>(raft::BytesView)>>);
+
+TEST_CASE("a mistyped command is refused on every node, and stops none", "[node][known]") {
+  Releases nodes;
+  nodes.naming = {1, 2};
+  nodes.found({{1, release(1)}, {2, release(1)}, {3, release(1)}});
+  nodes.let_lead(1);
+  for (const std::uint64_t id : {1U, 2U}) {
+    CHECK(nodes.refusal(id, "dad") ==
+          "invalid_argument: the state machine does not know the command \"dad\"");
+    CHECK_THAT(nodes.refusal(id, "throw"), Contains("invalid_argument") && Contains("no syntax"));
+    CHECK(nodes.propose(id, "dad") == "invalid_argument");
+  }
+  CHECK_THAT(nodes.refusal(3, "dad"), Contains("invalid_argument") && Contains("the leader"));
+
+  // The commands around a refused one keep their order, although they are forwarded together.
+  std::vector<std::string> replies(4);
+  const std::array commands{"add", "dad", "add", "add"};
+  std::size_t answered = 0;
+  for (std::size_t at = 0; at < commands.size(); ++at) {
+    nodes[3].group->async_propose(commands.at(at), [&, at](error_code, raft::Applied done) {
+      replies[at] = std::move(done.reply);
+      ++answered;
+    });
+  }
+  nodes.run_until([&] { return answered == commands.size(); });
+  CHECK(replies == std::vector<std::string>{"2 at 1", "", "3 at 1", "4 at 1"});
+  for (const std::uint64_t id : {1U, 2U, 3U}) CHECK_FALSE(nodes[id].failure);
+}
+
+TEST_CASE("a new command waits for the upgrade, although no caller names its version",
+          "[node][known]") {
+  Releases nodes;
+  nodes.naming = {1, 2, 3};
+  if (GENERATE(false, true)) nodes.naming = {2, 3};
+  nodes.found({{1, release(1)}, {2, release(2)}, {3, release(2)}});
+  const std::uint64_t leader = GENERATE(1U, 2U);
+  nodes.let_lead(leader);
+  for (const std::uint64_t id : {2U, 3U}) {
+    nodes.await_reason(id, "node 1 runs version " + to_string(first));
+    CHECK_THAT(nodes.refusal(id, "double"), Contains("version_too_old") && Contains("node 1 runs"));
+  }
+  CHECK(nodes.propose(1, "double", 2) == "version_too_old");
+  if (nodes.naming.contains(1)) {
+    CHECK(nodes.propose(1, "double") == "invalid_argument");
+  } else if (leader != 1) {
+    CHECK(nodes.propose(1, "double") == "version_too_old");
+  }
+  CHECK(nodes.propose(2, "add", 2) == "version_too_old");
+  CHECK_FALSE(nodes[1].failure);
+
+  REQUIRE(nodes.start(1, release(2)));
+  nodes.await_version(3, second);
+  CHECK(nodes.propose(3, "double") == "2 at 2");
+}
+
+TEST_CASE("a server names the option that a new command needs", "[node][known]") {
+  const test::TemporaryFolder folder;
+  raft::ServerOptions options{.id = 1, .data_dir = folder.path() + "/1"};
+  options.node.listen = "127.0.0.1:0";
+  options.group = release(1, test::bootstrap());
+  Number number(2);
+  number.names_commands = true;
+  raft::Server server(options, number);
+  CHECK_THROWS_WITH(server.execute("double"),
+                    Contains("needs version 2, but GroupOptions::machine_version of node 1 is 1"));
+  CHECK_THROWS_WITH(server.execute("dad"), "the state machine does not know the command \"dad\"");
+  CHECK(server.execute("add") == "1 at 1");
+}
+
+TEST_CASE("a replica that stops at an unknown command names both causes", "[node][known]") {
+  Releases nodes;
+  REQUIRE(nodes.start(1, release(1, test::bootstrap())));
+  nodes.propose(1, "dad");
+  const raft::Error why = nodes.await_failure(1);
+  CHECK(why.code == Errc::newer_format);
+  CHECK_THAT(why.detail, Contains("\"dad\"") && Contains("If a newer release has this command") &&
+                             Contains("by mistake: let apply() reply") &&
+                             !Contains("newer version wrote it"));
 }
 
 }  // namespace upgrade_test

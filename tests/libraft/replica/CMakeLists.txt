@@ -1,6 +1,6 @@
 # A state machine, a history to cut logs and snapshots from, and replicas over ports worked by hand.
 add_library(replica_by_hand STATIC EXCLUDE_FROM_ALL hand_group.cpp register_machine.cpp)
-target_include_directories(replica_by_hand PUBLIC ${PROJECT_SOURCE_DIR}/tests)
+target_include_directories(replica_by_hand PUBLIC ${PROJECT_SOURCE_DIR})
 target_link_libraries(replica_by_hand PUBLIC raft_replica raft_sim PRIVATE libraft_flags test_flags catch_main)
 set_target_properties(replica_by_hand PROPERTIES UNITY_BUILD ON POSITION_INDEPENDENT_CODE OFF)
 target_precompile_headers(replica_by_hand REUSE_FROM catch_main)

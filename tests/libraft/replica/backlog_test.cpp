@@ -9,9 +9,9 @@
 #include <memory>
 #include <vector>
 
-#include "replica/hand_group.hpp"
 #include "replica/host/host.hpp"
-#include "replica/text_machine.hpp"
+#include "tests/libraft/replica/hand_group.hpp"
+#include "tests/libraft/replica/text_machine.hpp"
 
 namespace raft::test::backlog_cases {
 
@@ -37,6 +37,7 @@ struct TimedMachine final : DurableStateMachine {
   Result<void> restore(SnapshotReader&, Index, std::span<const MetaRecord>) override { return {}; }
   Result<std::vector<MetaRecord>> load_meta() override { return std::vector<MetaRecord>{}; }
   Index durable_index() const override { return {}; }
+  bool has_prior_state() const override { return false; }
   void request_durable(Index) override {}
   bool may_block() const override { return false; }
 

@@ -4,8 +4,8 @@
 #include <catch2/catch.hpp>
 #include <memory>
 
-#include "replica/hand_group.hpp"
-#include "replica/texts.hpp"
+#include "tests/libraft/replica/hand_group.hpp"
+#include "tests/libraft/replica/texts.hpp"
 
 namespace raft::replica::disk_share_cases {
 namespace {
@@ -160,7 +160,7 @@ TEST_CASE("a flush that a full store has dropped is requested again", "[replica]
   store.on_call = [&](std::string_view call) {
     if (call == "request_durable" && !store.is_full()) store.flush();
   };
-  GroupOptions options;
+  TunedOptions options;
   options.retention.snapshot_log_entries = 5;
   HandGroup group(1, options, [&](NodeId) {
     return std::make_unique<DurableRegister>(witness, MachineTraits{false, 0}, store);
@@ -259,8 +259,8 @@ TEST_CASE("while the log waits for space, a snapshot must not outgrow the last o
 
 TEST_CASE("a durable machine's snapshot for a peer is written while the log waits for space",
           "[replica][space]") {
-  GroupOptions options = texts::checked();
-  options.limits.snapshot_chunk_bytes = 1;
+  TunedOptions options = texts::checked();
+  options.tuning.snapshot_chunk_bytes = 1;
   texts::Texts t(true, options);
   t.take_down(t.third);
   t.fill();

@@ -5,11 +5,11 @@
 
 #include "core/core.hpp"
 #include "core/random.hpp"
-#include "replica/hand_group.hpp"
-#include "replica/hand_ports.hpp"
 #include "storage/keys.hpp"
 #include "storage/snapshot_files.hpp"
 #include "storage/snapshot_format.hpp"
+#include "tests/libraft/replica/hand_group.hpp"
+#include "tests/libraft/replica/hand_ports.hpp"
 
 namespace raft::replica::erasure_cases {
 namespace {
@@ -312,10 +312,9 @@ TEST_CASE("a deletion needs no vote, and outlasts an erasure", "[replica][erasur
   CHECK_FALSE(node.votes_for(2, 900, {Term{899}, Index{1'000'000}}));
 }
 
-// The old leader was filling the replica when both were erased, and its append is still on its way.
-TEST_CASE("a late append does not fill an erased replica that waits for a bootstrap",
+// The leader's append was on its way when the replica was erased.
+TEST_CASE("an erased replica stays in its term, and so costs its group no election",
           "[replica][erasure]") {
-  const bool waits_for_bootstrap = GENERATE(false, true);
   test::HandGroup group(3);
   const NodeId leader = group.leader();
   const NodeId id = group.follower();
@@ -328,19 +327,15 @@ TEST_CASE("a late append does not fill an erased replica that waits for a bootst
 
   test::NoWitness witness;
   GroupOptions options;
-  options.founding = waits_for_bootstrap ? bootstrap_with({{1, "n1:1"}, {2, "n2:1"}, {3, "n3:1"}})
-                                         : wait_to_be_added();
+  options.founding = wait_to_be_added();
   group.isolate(id);
-  for (int life = 0; life < 2; ++life) {
-    group.restart(id, options,
-                  std::make_unique<test::VolatileRegister>(witness, test::MachineTraits{false, 0}));
-    group.settle();
-    CHECK(group.replica(id).core().term() == (waits_for_bootstrap ? term.next() : term));
-  }
+  group.restart(id, options,
+                std::make_unique<test::VolatileRegister>(witness, test::MachineTraits{false, 0}));
+  group.settle();
+  CHECK(group.replica(id).core().term() == term);
   group.replica(id).receive(Message{leader, id, term, AppendRequest{{}, {}, entries}});
   group.settle();
-  // A replica that waits to be added again takes the append, and so costs its group no election.
-  CHECK(group.replica(id).core().log().last_index() == Index{waits_for_bootstrap ? 0U : 2U});
+  CHECK(group.replica(id).core().log().last_index() == Index{2});
 }
 
 }  // namespace raft::replica::erasure_cases

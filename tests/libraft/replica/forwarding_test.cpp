@@ -5,8 +5,8 @@
 #include <string>
 #include <vector>
 
-#include "replica/hand_group.hpp"
-#include "replica/texts.hpp"
+#include "tests/libraft/replica/hand_group.hpp"
+#include "tests/libraft/replica/texts.hpp"
 
 namespace raft::replica::forwarding_cases {
 namespace {
@@ -111,7 +111,7 @@ TEST_CASE("a forwarded read needs a round unless asker and leader are a majority
 
 // A question promises nothing about the asker's next vote, and may have been under way for long.
 TEST_CASE("a forwarded read extends no lease", "[replica][forwarding][reads]") {
-  texts::Texts t(false, {.lease_reads = true});
+  texts::Texts t(false, GroupOptions{.lease_reads = true});
   HandNode& leader = t.group.node(t.leader);
   leader.driver.time += seconds(1);
   leader.replica->receive({t.follower, t.leader, ReadRequest{{}, true}}, {});

@@ -1,4 +1,4 @@
-#include "replica/hand_group.hpp"
+#include "tests/libraft/replica/hand_group.hpp"
 
 #include <algorithm>
 #include <catch2/catch.hpp>
@@ -20,9 +20,9 @@ MembershipPtr voters(std::uint64_t count) {
 
 }  // namespace
 
-void open_replica(HandNode& node, const GroupOptions& options) {
+void open_replica(HandNode& node, const TunedOptions& options) {
   node.phase = {};
-  GroupOptions own = options;
+  TunedOptions own = options;
   if (own.group == GroupId{}) own.group = history_group;
   auto recovered = node.storage.store.recover();
   REQUIRE(recovered);
@@ -34,7 +34,7 @@ void open_replica(HandNode& node, const GroupOptions& options) {
   node.replica = *std::move(opened);
 }
 
-HandGroup::HandGroup(std::uint64_t count, const GroupOptions& options,
+HandGroup::HandGroup(std::uint64_t count, const TunedOptions& options,
                      const MakeMachine& make_machine) {
   const MembershipPtr membership = voters(count);
   for (std::uint64_t id = 1; id <= count; ++id) {
@@ -78,7 +78,7 @@ void HandGroup::connect() {
   }));
 }
 
-void HandGroup::restart(NodeId id, const GroupOptions& options,
+void HandGroup::restart(NodeId id, const TunedOptions& options,
                         std::unique_ptr<StateMachine> machine) {
   HandNode& restarted = node(id);
   restarted.worker.waiting.clear();

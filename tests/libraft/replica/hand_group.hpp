@@ -32,14 +32,14 @@ struct HandNode {
 };
 
 /// Starts a life on what the node's disk holds; REQUIRE.
-void open_replica(HandNode& node, const GroupOptions& options = {});
+void open_replica(HandNode& node, const TunedOptions& options = {});
 
 class HandGroup {
  public:
   using MakeMachine = std::function<std::unique_ptr<StateMachine>(NodeId)>;
 
   /// Nodes 1 to `count`, voters of a membership that all of them have and have committed.
-  HandGroup(std::uint64_t count, const GroupOptions& options, const MakeMachine& make_machine);
+  HandGroup(std::uint64_t count, const TunedOptions& options, const MakeMachine& make_machine);
   /// With registers in memory that never block.
   explicit HandGroup(std::uint64_t count);
 
@@ -50,7 +50,7 @@ class HandGroup {
   /// Connects all nodes with the newest version, and waits until the group has it; REQUIRE.
   void connect();
   /// Ends the node's life, and begins another one on this machine.
-  void restart(NodeId id, const GroupOptions& options, std::unique_ptr<StateMachine> machine);
+  void restart(NodeId id, const TunedOptions& options, std::unique_ptr<StateMachine> machine);
 
   /// Turns, jobs and messages until nothing moves.
   void settle();

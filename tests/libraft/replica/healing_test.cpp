@@ -3,7 +3,7 @@
 #include <map>
 #include <string>
 
-#include "replica/texts.hpp"
+#include "tests/libraft/replica/texts.hpp"
 
 namespace raft::test::healing::healing_cases {
 
@@ -26,7 +26,7 @@ TEST_CASE("equal replicas are found equal, through any node", "[healing]") {
 }
 
 TEST_CASE("comparisons follow the log's clock through a change of the leader", "[healing]") {
-  GroupOptions options = checked();
+  TunedOptions options = checked();
   options.integrity.compare_every = 10s;
   Texts t(false, options);
   t.group.run_for(5s);
@@ -39,7 +39,7 @@ TEST_CASE("comparisons follow the log's clock through a change of the leader", "
 }
 
 TEST_CASE("a comparison keeps to its rate, and writes go on beside it", "[healing]") {
-  GroupOptions options = checked();
+  TunedOptions options = checked();
   options.integrity.compare_bytes_per_second = 100'000;
   Texts t(GENERATE(false, true), options);
   t.write(std::string(500'000, 'x'));
@@ -233,7 +233,7 @@ TEST_CASE("a replica heals from the only other one, also if that is a learner", 
 
 TEST_CASE("a replica that has lost most of its data waits for the digests of the others",
           "[healing]") {
-  GroupOptions options = checked();
+  TunedOptions options = checked();
   options.integrity.compare_bytes_per_second = 20'000;
   Texts t(true, options);
   t.write(std::string(1'000'000, 'x'));
@@ -262,7 +262,7 @@ TEST_CASE("a store that is behind its log heals, unless it is another node's", "
   t.fill();
   t.text[t.follower] = older;
   HandNode& node = t.group.node(t.follower);
-  GroupOptions options = t.options;
+  TunedOptions options = t.options;
   options.group = history_group;
   const auto opened = replica::Replica::open(
       {node.id, InstanceId{7, 7}, BootNumber{2}}, options, node.storage.store.recover().value(),
@@ -284,8 +284,8 @@ TEST_CASE("a member that does not answer does not hold up a comparison for ever"
 }
 
 TEST_CASE("a comparison asks a member again, however short the snapshot patience", "[healing]") {
-  GroupOptions options = checked();
-  options.timing.snapshot_retry = options.timing.snapshot_patience = options.timing.heartbeat / 2;
+  TunedOptions options = checked();
+  options.tuning.snapshot_retry = options.tuning.snapshot_patience = options.timing.heartbeat / 2;
   Texts t(false, options);
   int replies = 0;
   t.group.loses = [&](const ServiceMessage& message) {
@@ -302,7 +302,7 @@ TEST_CASE("a comparison does not wait for a member whose disk stands still", "[h
   const auto told = HandGroup::nobody();
   t.group.replica(t.follower).compare(HandGroup::tell(told));
   REQUIRE(
-      t.group.run_until([&] { return told->has_value(); }, t.options.timing.snapshot_patience / 2));
+      t.group.run_until([&] { return told->has_value(); }, t.options.tuning.snapshot_patience / 2));
   CHECK(t.status(t.follower).comparison.value().absent == std::vector{t.third});
 }
 
@@ -317,7 +317,7 @@ TEST_CASE("a machine is not restored ahead of its log", "[healing]") {
 }
 
 TEST_CASE("a replica that may not heal fails", "[healing]") {
-  GroupOptions options = checked();
+  TunedOptions options = checked();
   SECTION("it differs, and healing is off") {
     options.integrity.heal = false;
     Texts t(true, options);
@@ -342,7 +342,7 @@ TEST_CASE("a replica that may not heal fails", "[healing]") {
 }
 
 TEST_CASE("comparing is refused where it is off or the cluster is too old", "[healing]") {
-  GroupOptions options = checked();
+  TunedOptions options = checked();
   options.integrity.compare = GENERATE(false, true);
   Text text;
   options.hold_version = ClusterVersion{};

@@ -4,8 +4,8 @@
 #include <vector>
 
 #include "protocol/limits.hpp"
-#include "replica/hand_group.hpp"
 #include "replica/host/options_check.hpp"
+#include "tests/libraft/replica/hand_group.hpp"
 
 namespace raft::replica::limits_cases {
 namespace {
@@ -13,7 +13,7 @@ namespace {
 using namespace raft::test;
 
 /// Why the options are refused; empty: they are not.
-std::string objection(const GroupOptions& options) {
+std::string objection(const TunedOptions& options) {
   const Result<void> checked = check(options);
   if (checked) return {};
   CHECK(checked.code() == Errc::invalid_argument);
@@ -48,20 +48,20 @@ TEST_CASE("options that are as they come are fine", "[replica][limits]") {
 // An entry that fits no frame closes every connection it is tried on, for ever; with a limit of 0 a
 // group does nothing, for ever; and a member that is listed twice founds what nobody can read.
 TEST_CASE("options that cannot work are refused by name", "[replica][limits]") {
-  GroupOptions options;
+  TunedOptions options;
   SECTION("command_bytes_max") { options.limits.command_bytes_max = frame_bytes_max; }
-  SECTION("append_bytes_max") { options.limits.append_bytes_max = content_bytes_max + 1; }
-  SECTION("inflight_bytes_max") { options.limits.inflight_bytes_max = send_queue_bytes_max; }
-  SECTION("inflight_appends_max") { options.limits.inflight_appends_max = 0; }
+  SECTION("append_bytes_max") { options.tuning.append_bytes_max = content_bytes_max + 1; }
+  SECTION("inflight_bytes_max") { options.tuning.inflight_bytes_max = send_queue_bytes_max; }
+  SECTION("inflight_appends_max") { options.tuning.inflight_appends_max = 0; }
   SECTION("attributes") { options.attributes.assign(attributes_bytes_max + 1, 'x'); }
   SECTION("initial_members") {
     options.founding.initial_members.push_back(
         {NodeId{1}, std::string(address_bytes_max + 1, 'x'), {}});
   }
   SECTION("uncommitted_bytes_max") { options.limits.uncommitted_bytes_max = 0; }
-  SECTION("apply_bytes_max") { options.limits.apply_bytes_max = 0; }
+  SECTION("apply_bytes_max") { options.tuning.apply_bytes_max = 0; }
   SECTION("pending_proposals_max") { options.limits.pending_proposals_max = 0; }
-  SECTION("pending_reads_max") { options.limits.pending_reads_max = 0; }
+  SECTION("pending_reads_max") { options.tuning.pending_reads_max = 0; }
   SECTION("an id twice") {
     options.founding.initial_members = {{NodeId{2}, "a:1", {}}, {NodeId{2}, "b:1", {}}};
   }
@@ -75,7 +75,7 @@ TEST_CASE("options that cannot work are refused by name", "[replica][limits]") {
 }
 
 TEST_CASE("the objection to an option names it", "[replica][limits]") {
-  GroupOptions options;
+  TunedOptions options;
   options.limits.command_bytes_max = content_bytes_max;
   CHECK(objection(options).empty());
   ++options.limits.command_bytes_max;

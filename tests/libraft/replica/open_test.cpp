@@ -20,7 +20,7 @@ struct Start {
   RegisterStore store;
   std::unique_ptr<VolatileRegister> plain = std::make_unique<VolatileRegister>(witness, traits());
   std::unique_ptr<DurableRegister> durable;
-  GroupOptions options;
+  TunedOptions options;
   HandTransport outbox;
   HandWorker worker;
   HandDriver driver;

@@ -3,7 +3,7 @@
 
 #include <catch2/catch.hpp>
 
-#include "replica/texts.hpp"
+#include "tests/libraft/replica/texts.hpp"
 
 namespace raft::test::overload_cases {
 
@@ -57,9 +57,9 @@ TEST_CASE("commands are refused once the machine has stood for a whole deadline"
 }
 
 TEST_CASE("the commands that wait for the machine are limited in bytes", "[overload]") {
-  GroupOptions options;
+  TunedOptions options;
   options.limits.uncommitted_bytes_max = 8000;
-  options.limits.apply_bytes_max = 2000;
+  options.tuning.apply_bytes_max = 2000;
   options.hand_over_when_slow = false;
   Texts t(true, options);
   const NodeId through = GENERATE(true, false) ? t.leader : t.follower;
@@ -84,8 +84,8 @@ TEST_CASE("the commands that wait for the machine are limited in bytes", "[overl
 
 // Catches a leader that goes on with a chain after a refusal which the sender never hears of.
 TEST_CASE("a refused command whose refusal is lost is not passed by a later one", "[overload]") {
-  GroupOptions options;
-  options.limits.uncommitted_bytes_max = options.limits.apply_bytes_max = 1000;
+  TunedOptions options;
+  options.limits.uncommitted_bytes_max = options.tuning.apply_bytes_max = 1000;
   options.hand_over_when_slow = false;
   Texts t(true, options);
   const auto propose = [&](NodeId through, Command command) {

@@ -148,6 +148,7 @@ class DurableRegister final : public DurableStateMachine {
     store_.on_call("durable_index");
     return store_.durable_index();
   }
+  bool has_prior_state() const override { return false; }
   void request_durable(Index) override {
     store_.on_call("request_durable");
     flush_wanted_ = true;

@@ -3,7 +3,7 @@
 #include <memory>
 #include <optional>
 
-#include "replica/hand_group.hpp"
+#include "tests/libraft/replica/hand_group.hpp"
 
 namespace raft::replica::restoring_voter_cases {
 namespace {
@@ -59,6 +59,7 @@ struct Restoring {
     const Result<void>& result = result_within(time);
     REQUIRE_FALSE(result);
     CHECK(result.code() == Errc::conflict);
+    CHECK(result.error().cause == Cause::member_restoring);
     CHECK_THAT(result.error().detail,
                Catch::Contains("node " + to_string(restoring) + " is restoring its state"));
     group.release_jobs();

@@ -2,7 +2,7 @@
 #include <algorithm>
 #include <catch2/catch.hpp>
 
-#include "replica/texts.hpp"
+#include "tests/libraft/replica/texts.hpp"
 
 namespace raft::test::slow_nodes_cases {
 
@@ -29,8 +29,7 @@ Result<void> transfer(Texts& t, NodeId to) {
 }
 
 MemberHealth health_of(Texts& t, NodeId member, NodeId seen_by) {
-  const std::optional<MemberHealth> health =
-      t.status(seen_by).member_versions.at(member.value - 1).health;
+  const std::optional<MemberHealth> health = t.status(seen_by).member(member).health;
   REQUIRE(health);
   return health.value_or(MemberHealth{});
 }
@@ -59,7 +58,9 @@ TEST_CASE("a leader stays while it captures for a peer, but not if its machine h
   }
   t.group.reconnect();
   REQUIRE(t.group.run_until([&] {
-    return std::ranges::any_of(t.status(t.leader).peers, &PeerStatus::receiving_snapshot);
+    return std::ranges::any_of(t.status(t.leader).members, [](const MemberStatus& member) {
+      return member.replication && member.replication->receiving_snapshot;
+    });
   }));
   const auto write_for = [&](Duration duration) {
     for (Duration passed{0}; passed < duration; passed += 100ms) {
@@ -89,7 +90,7 @@ TEST_CASE("a leader stays through a long read, but not through one that hangs", 
 }
 
 TEST_CASE("without handovers for slowness a leader stays, unless its disk is full", "[slow]") {
-  GroupOptions options;
+  TunedOptions options;
   options.hand_over_when_slow = false;
   Texts t(true, options);
   SECTION("its machine hangs") { t.group.hold_jobs(t.leader); }
@@ -236,8 +237,8 @@ TEST_CASE("a single pause of the leader's disk is forgotten, also in an idle gro
 }
 
 TEST_CASE("a follower whose syncs outlast the election timeout is not silent", "[slow]") {
-  GroupOptions options;
-  options.limits.gathered_bytes_max = 0;  // Appends follow each other, in place of heartbeats.
+  TunedOptions options;
+  options.tuning.gathered_bytes_max = 0;  // Appends follow each other, in place of heartbeats.
   Texts t(false, options);
   const Term term = t.status(t.leader).term;
   t.take_down(t.third);
@@ -252,7 +253,7 @@ TEST_CASE("a follower whose syncs outlast the election timeout is not silent", "
 }
 
 TEST_CASE("answers do not pile up on a follower whose disk hangs", "[slow]") {
-  Texts t(false, {.thrifty = false});
+  Texts t(false, GroupOptions{.thrifty = false});
   t.group.node(t.follower).storage.is_stalled = true;
   t.write("not acknowledged there");
   for (int reads = 0; reads < 100; ++reads) {
@@ -387,7 +388,7 @@ TEST_CASE("a leader stays if a follower works off the same backlog a little soon
 }
 
 TEST_CASE("a leader with a slow disk hands over, unless the others are as slow", "[slow]") {
-  GroupOptions options;
+  TunedOptions options;
   options.probe_members = true;
   Texts t(false, options);
   const Term term = t.status(t.leader).term;
@@ -397,6 +398,7 @@ TEST_CASE("a leader with a slow disk hands over, unless the others are as slow",
     CHECK(t.status(t.third).leader != t.leader);
     for (const NodeId id : {t.follower, t.third}) {
       CHECK(health_of(t, t.leader, id).is_slow);
+      CHECK(t.status(id).member(t.leader).state == MemberState::slow);
       CHECK_FALSE(health_of(t, t.follower, id).is_slow);
     }
   }
@@ -414,8 +416,8 @@ TEST_CASE("a leader with a slow disk hands over, unless the others are as slow",
 
 // Catches a pace that counts the wait behind a backlog, or that a sleeping leader keeps.
 TEST_CASE("a member that has worked off a backlog can take the leadership", "[slow]") {
-  GroupOptions options;
-  options.limits.apply_bytes_max = 2000;
+  TunedOptions options;
+  options.tuning.apply_bytes_max = 2000;
   Texts t(true, options);
   const bool sleeps = GENERATE(false, true);
   for (const NodeId id : t.group.ids()) t.group.node(id).driver.lets_sleep = sleeps;
@@ -502,11 +504,12 @@ TEST_CASE("a damaged leader hands over although all disks are short", "[slow]") 
   REQUIRE(next != t.leader);
   CHECK(t.read(t.follower, ReadLevel::linearizable));
   CHECK(health_of(t, t.leader, next).is_healing);
+  CHECK(t.status(next).member(t.leader).state == MemberState::healing);
   CHECK_THAT(t.status(t.leader).damage.value_or(Error{}).detail, Catch::Contains("disk space"));
 }
 
 TEST_CASE("bytes of a long frame count as contact, as far as the sender's clock allows", "[slow]") {
-  GroupOptions options;
+  TunedOptions options;
   options.lease_reads = true;
   Texts t(false, options, 2);
   const Term term = t.status(t.leader).term;

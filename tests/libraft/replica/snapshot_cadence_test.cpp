@@ -5,8 +5,8 @@
 #include <memory>
 #include <stdexcept>
 
-#include "replica/hand_group.hpp"
-#include "replica/texts.hpp"
+#include "tests/libraft/replica/hand_group.hpp"
+#include "tests/libraft/replica/texts.hpp"
 
 namespace raft::replica::snapshot_cadence_cases {
 namespace {
@@ -284,6 +284,33 @@ TEST_CASE("a snapshot is due at the percentage of the last one", "[replica][snap
   };
   CHECK(taken_after(percent * 9 / 10) == 1);
   CHECK(taken_after(percent * 7 / 10) == 2);
+}
+
+TEST_CASE("the operations of batches count as entries", "[replica][snapshot]") {
+  // The snapshot allows 100 operations. The commands' bytes are far below its size.
+  constexpr std::size_t command_bytes = 1000;
+  GroupOptions options;
+  options.retention.snapshot_bytes_per_entry = Ballast::bytes / 100;
+  options.retention.snapshot_log_bytes = command_bytes;
+  options.retention.count_operations = [](BytesView) -> std::size_t { return 10; };
+  std::uint64_t expected = 2;
+  SECTION("beyond the limit on bytes") {}
+  SECTION("but not below it") {
+    options.retention.snapshot_log_bytes = 100 * command_bytes;
+    expected = 1;
+  }
+  SECTION("and only if the program counts them") {
+    options.retention.count_operations = nullptr;
+    expected = 1;
+  }
+  Absent nodes(options);
+  const auto taken_after = [&](int writes) {
+    for (; writes > 0; --writes) nodes.write(command_bytes);
+    nodes.group.run_for(200ms);
+    return nodes.taken();
+  };
+  CHECK(taken_after(9) == 1);
+  CHECK(taken_after(7) == expected);
 }
 
 // --- after a failure ---

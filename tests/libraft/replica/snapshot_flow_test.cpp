@@ -5,8 +5,8 @@
 #include <memory>
 #include <vector>
 
-#include "replica/hand_group.hpp"
 #include "storage/keys.hpp"
+#include "tests/libraft/replica/hand_group.hpp"
 
 namespace raft::replica::snapshot_flow_cases {
 namespace {
@@ -15,8 +15,8 @@ using namespace raft::test;
 using std::chrono::milliseconds;
 using std::chrono::seconds;
 
-GroupOptions short_log() {
-  GroupOptions options;
+TunedOptions short_log() {
+  TunedOptions options;
   options.retention.trailing_entries = 0;
   options.retention.snapshot_log_bytes = 1;
   options.retention.snapshot_log_entries = 5;
@@ -25,7 +25,7 @@ GroupOptions short_log() {
 
 /// Three nodes, one of which is behind the beginning of the leader's log.
 struct Behind {
-  explicit Behind(const GroupOptions& options, std::size_t padding = 0)
+  explicit Behind(const TunedOptions& options, std::size_t padding = 0)
       : group(3, options,
               [this, padding](NodeId) {
                 return std::make_unique<VolatileRegister>(witness, MachineTraits{false, padding});
@@ -58,7 +58,7 @@ struct Behind {
 
 /// The same with durable machines, which write a snapshot only for a peer.
 struct DurableBehind {
-  explicit DurableBehind(const GroupOptions& options, std::size_t padding = 0)
+  explicit DurableBehind(const TunedOptions& options, std::size_t padding = 0)
       : group(3, options,
               [this, padding](NodeId id) {
                 return std::make_unique<DurableRegister>(witness, MachineTraits{false, padding},
@@ -79,10 +79,7 @@ struct DurableBehind {
     REQUIRE(status(leader).first_index > last.next());
   }
   Status status(NodeId id) { return group.replica(id).status(); }
-  PeerStatus peer() {
-    const std::vector<PeerStatus> peers = status(leader).peers;
-    return *std::ranges::find(peers, behind, &PeerStatus::id);
-  }
+  Replication peer() { return status(leader).member(behind).replication.value(); }
   std::uint64_t copies() { return status(leader).counters.snapshots_taken; }
   bool catches_up_within(Duration time) {
     return group.run_until([&] { return status(behind).applied == status(leader).applied; }, time);
@@ -155,7 +152,7 @@ TEST_CASE("SN-16 heartbeats flow while a snapshot of many chunks is on its way",
 // disk is full.
 TEST_CASE("a transfer that holds too much of the log back is given up and tried again",
           "[replica][snapshot]") {
-  GroupOptions options = short_log();
+  TunedOptions options = short_log();
   options.retention.log_hold_bytes_max = 4'000;
   Behind nodes(options);
   nodes.group.hold_jobs(nodes.behind);
@@ -212,7 +209,7 @@ TEST_CASE("a leader copies its store once for a follower without room",
   }
   CHECK(nodes.copies() == 1);
   CHECK(nodes.peer().snapshot_failed);
-  CHECK(nodes.peer().health.value().is_short);
+  CHECK(nodes.status(nodes.leader).member(nodes.behind).state == MemberState::storage_full);
   CHECK_THAT(nodes.status(nodes.behind).shortage.value().detail, Catch::Contains("snapshot"));
 
   nodes.set_free_bytes(storage::plenty_bytes);
@@ -233,8 +230,8 @@ TEST_CASE("a follower without room is tried now and then", "[replica][snapshot][
 
 TEST_CASE("a leader copies its store ever more rarely while transfers fail",
           "[replica][snapshot]") {
-  GroupOptions options = short_log();
-  options.timing.snapshot_patience = seconds(2);
+  TunedOptions options = short_log();
+  options.tuning.snapshot_patience = seconds(2);
   DurableBehind nodes(options, std::size_t{16} << 20);
   nodes.lose_chunks();
   nodes.group.heal();
@@ -247,8 +244,8 @@ TEST_CASE("a leader copies its store ever more rarely while transfers fail",
 
 // The earlier copies may have failed on the leader's own disk.
 TEST_CASE("a leader that gains space copies its store again soon", "[replica][snapshot][space]") {
-  GroupOptions options = short_log();
-  options.timing.snapshot_patience = seconds(2);
+  TunedOptions options = short_log();
+  options.tuning.snapshot_patience = seconds(2);
   DurableBehind nodes(options, std::size_t{16} << 20);
   std::uint64_t& free = nodes.group.node(nodes.leader).storage.disk.free;
   free = 2 * storage::low_space_bytes;
@@ -264,8 +261,8 @@ TEST_CASE("a leader that gains space copies its store again soon", "[replica][sn
 
 TEST_CASE("a follower that the majority comes to need gets its snapshot at once",
           "[replica][snapshot][pause]") {
-  GroupOptions options = short_log();
-  options.timing.snapshot_patience = seconds(2);
+  TunedOptions options = short_log();
+  options.tuning.snapshot_patience = seconds(2);
   DurableBehind nodes(options, std::size_t{4} << 20);
   nodes.lose_chunks();
   nodes.group.heal();
@@ -285,7 +282,7 @@ TEST_CASE("a follower that the majority comes to need gets its snapshot at once"
 // The state may have shrunk since the follower declined it.
 TEST_CASE("a needed follower without room is tried at once, and then every 30 s",
           "[replica][snapshot][pause]") {
-  GroupOptions options = short_log();
+  TunedOptions options = short_log();
   options.timing.election_timeout = milliseconds(GENERATE(500, 2000));
   DurableBehind nodes(options);
   nodes.set_free_bytes(storage::low_space_bytes);
@@ -303,8 +300,8 @@ TEST_CASE("a needed follower without room is tried at once, and then every 30 s"
 }
 
 TEST_CASE("a follower with room is tried every two minutes", "[replica][snapshot][pause]") {
-  GroupOptions options = short_log();
-  options.timing.snapshot_patience = seconds(2);
+  TunedOptions options = short_log();
+  options.tuning.snapshot_patience = seconds(2);
   DurableBehind nodes(options, std::size_t{16} << 20);
   nodes.lose_chunks();
   nodes.group.heal();
@@ -314,8 +311,8 @@ TEST_CASE("a follower with room is tried every two minutes", "[replica][snapshot
 // The leader's disk is so slow that a copy takes much longer than its size suggests.
 TEST_CASE("a leader spends at most a tenth of its time on copies for a follower that it can spare",
           "[replica][snapshot][pause]") {
-  GroupOptions options = short_log();
-  options.timing.snapshot_patience = seconds(2);
+  TunedOptions options = short_log();
+  options.tuning.snapshot_patience = seconds(2);
   DurableBehind nodes(options, std::size_t{16} << 20);
   GENERATE(true, false) ? nodes.lose_chunks() : nodes.set_free_bytes(storage::low_space_bytes);
   nodes.group.heal();
@@ -364,9 +361,9 @@ TEST_CASE("a follower that gets room has its snapshot with the next offer",
 
 TEST_CASE("a needed follower waits for a fresh snapshot no longer if the state is large",
           "[replica][snapshot][pause]") {
-  GroupOptions options;
+  TunedOptions options;
   options.retention.trailing_entries = 0;
-  options.timing.snapshot_patience = seconds(2);
+  options.tuning.snapshot_patience = seconds(2);
   NoWitness witness;
   HandGroup group(3, options, [&](NodeId) {
     return std::make_unique<VolatileRegister>(witness, MachineTraits{false, std::size_t{16} << 20});
@@ -405,7 +402,7 @@ TEST_CASE("a restore without space is repeated within 30 s", "[replica][snapshot
 }
 
 TEST_CASE("a comparison does not wait for a follower without room", "[replica][snapshot][space]") {
-  GroupOptions options = short_log();
+  TunedOptions options = short_log();
   options.integrity.compare = true;
   DurableBehind nodes(options);
   nodes.set_free_bytes(storage::low_space_bytes);
@@ -421,7 +418,7 @@ TEST_CASE("a comparison does not wait for a follower without room", "[replica][s
 // Would write all snapshots at the same moment, on what may be one disk.
 TEST_CASE("replicas write their snapshots at different entries", "[replica][snapshot]") {
   NoWitness witness;
-  GroupOptions options;
+  TunedOptions options;
   options.retention.snapshot_log_entries = 40;
   HandGroup group(3, options, [&](NodeId) {
     return std::make_unique<VolatileRegister>(witness, MachineTraits{});
@@ -501,7 +498,7 @@ TEST_CASE("an offer in the turn in which its snapshot is installed begins no tra
 TEST_CASE("a failed read of entries that a snapshot has replaced does no harm",
           "[replica][snapshot]") {
   NoWitness witness;
-  GroupOptions options = short_log();
+  TunedOptions options = short_log();
   options.retention.snapshot_log_bytes = 1 << 20;
   const auto machine = [&](NodeId) {
     return std::make_unique<VolatileRegister>(witness, MachineTraits{false, 0});
@@ -567,7 +564,7 @@ TEST_CASE("a leader replaces corrupt old entries by a snapshot", "[replica][snap
   NoWitness witness;
   std::map<NodeId, RegisterStore> stores;
   const bool is_durable = GENERATE(false, true);
-  GroupOptions options;
+  TunedOptions options;
   options.limits.log_cache_bytes = 0;
   HandGroup group(3, options, [&](NodeId id) -> std::unique_ptr<StateMachine> {
     const MachineTraits traits{false, 0};

@@ -17,7 +17,7 @@ constexpr NodeId sender{1};
 
 /// One group's side of a transfer whose file is too large to end.
 struct Receiving {
-  Receiving(const GroupOptions& options, Worker& worker, Driver& driver)
+  Receiving(const TunedOptions& options, Worker& worker, Driver& driver)
       : queue(worker),
         receiver(NodeId{2}, transfer_limits(options), outbox, history_group, queue, driver, files,
                  [](const auto&, const auto&) { FAIL("the transfer has ended"); }) {
@@ -42,7 +42,7 @@ struct Link {
   Duration per_mib = 0ms;
   Duration per_write = 0ms;
 
-  Receiving& add(const GroupOptions& options = {}) {
+  Receiving& add(const TunedOptions& options = {}) {
     return groups.emplace_back(options, worker, driver);
   }
   std::uint64_t under_way() { return driver.shared.chunks[sender].bytes(); }
@@ -173,14 +173,14 @@ TEST_CASE("the window of a peer grows once for all groups", "[replica][snapshot]
 }
 
 TEST_CASE("a window that a program has set is fixed", "[replica][snapshot]") {
-  GroupOptions options;
-  options.limits.snapshot_window_bytes = GENERATE(mib / 2, mib, 4 * mib, 16 * mib);
+  TunedOptions options;
+  options.tuning.snapshot_window_bytes = GENERATE(mib / 2, mib, 4 * mib, 16 * mib);
   Link link;
   link.per_mib = GENERATE(0ms, 100ms);
   link.add(options);
   for (int rounds = 0; rounds < 5; ++rounds) {
     link.run_for(70ms);
-    CHECK(link.most_under_way == *options.limits.snapshot_window_bytes);
+    CHECK(link.most_under_way == *options.tuning.snapshot_window_bytes);
   }
 }
 

@@ -4,7 +4,7 @@
 #include <string>
 #include <vector>
 
-#include "replica/hand_group.hpp"
+#include "tests/libraft/replica/hand_group.hpp"
 
 namespace raft::replica::status_cases {
 namespace {
@@ -161,6 +161,25 @@ TEST_CASE("a follower that was suspended still knows its leader", "[replica][sta
   group.isolate(follower.id);
   group.run_for(2 * Timing{}.election_timeout);
   CHECK_FALSE(follower.replica->status().leader);
+}
+
+// Alerts fire on this state, so a pause of an election timeout must not give it.
+TEST_CASE("a member is silent after three seconds without an answer", "[replica][status]") {
+  HandGroup group(3);
+  group.connect();
+  const NodeId leader = group.leader();
+  const NodeId away = group.follower();
+  const auto known = [&] { return group.replica(leader).status().member(away); };
+  group.run_for(seconds(1));
+  CHECK(known().state == MemberState::ok);
+  group.isolate(away);
+  group.run_for(milliseconds(2800));
+  CHECK(known().replication.value().is_overdue);
+  CHECK(known().state != MemberState::silent);
+  group.run_for(milliseconds(400));
+  CHECK(known().state == MemberState::silent);
+  CHECK(group.replica(leader).status().member(leader).state == MemberState::ok);
+  CHECK(group.replica(leader).status().member(NodeId{9}).state == MemberState::unknown);
 }
 
 // Would catch a replica that asks its disk for the same entries for ever.

@@ -84,6 +84,7 @@ class DurableText final : public DurableStateMachine {
     return records;
   }
   Index durable_index() const override { return text_.applied; }
+  bool has_prior_state() const override { return false; }
   void request_durable(Index) override {}
   std::optional<Error> damage() const override { return text_.damage; }
   Result<void> restore(SnapshotReader& snapshot, Index applied,

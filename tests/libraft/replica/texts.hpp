@@ -5,16 +5,16 @@
 #include <map>
 #include <string>
 
-#include "replica/hand_group.hpp"
-#include "replica/text_machine.hpp"
+#include "tests/libraft/replica/hand_group.hpp"
+#include "tests/libraft/replica/text_machine.hpp"
 
 namespace raft::test::texts {
 
 using namespace std::chrono_literals;
 using Verdict = StateComparison::Verdict;
 
-inline GroupOptions checked() {
-  GroupOptions options;
+inline TunedOptions checked() {
+  TunedOptions options;
   options.integrity.compare = options.integrity.heal = true;
   options.integrity.compare_every = {};
   options.retention.snapshot_log_entries = 4;
@@ -23,7 +23,7 @@ inline GroupOptions checked() {
 }
 
 struct Texts {
-  explicit Texts(bool durable, const GroupOptions& with = checked(), std::uint64_t count = 3)
+  explicit Texts(bool durable, const TunedOptions& with = checked(), std::uint64_t count = 3)
       : is_durable(durable),
         options(with),
         group(count, options, [this](NodeId id) { return machine(id); }) {
@@ -105,7 +105,7 @@ struct Texts {
   }
 
   const bool is_durable;
-  const GroupOptions options;
+  const TunedOptions options;
   std::map<NodeId, Text> text;
   HandGroup group;
   std::string expected;

@@ -1,7 +1,7 @@
 // One wrong state never overwrites a right one, and healing ends or says why not.
 #include <catch2/catch.hpp>
 
-#include "replica/texts.hpp"
+#include "tests/libraft/replica/texts.hpp"
 
 namespace raft::test::witness_cases {
 
@@ -78,7 +78,7 @@ TEST_CASE("the outcome of trusting a member whose disk stands still is unknown",
 }
 
 TEST_CASE("a state in dispute is kept if a snapshot has to replace it", "[healing]") {
-  GroupOptions options = checked();
+  TunedOptions options = checked();
   options.retention.log_hold_bytes_max = 1;
   Texts t(true, options);
   spread_wrong_state(t);
@@ -102,7 +102,7 @@ TEST_CASE("a state in dispute is kept if a snapshot has to replace it", "[healin
 
 // Catches a wrong leader's snapshot that overwrites the trusted state, and is then trusted too.
 TEST_CASE("a dispute begins again if a member that has lost it sends its snapshot", "[healing]") {
-  GroupOptions options = checked();
+  TunedOptions options = checked();
   options.retention.log_hold_bytes_max = 1;
   Texts t(true, options);
   spread_wrong_state(t);
@@ -136,7 +136,7 @@ TEST_CASE("a dispute begins again if a member that has lost it sends its snapsho
 
 // Catches a start that takes the peer's snapshot, or the restored store, for the state to keep.
 TEST_CASE("a state in dispute is kept through a power cut at any step", "[healing]") {
-  GroupOptions options = checked();
+  TunedOptions options = checked();
   options.retention.log_hold_bytes_max = 1;
   const bool is_durable = GENERATE(false, true);
   bool is_cut = true;
@@ -169,8 +169,8 @@ TEST_CASE("a state in dispute is kept through a power cut at any step", "[healin
 }
 
 TEST_CASE("a copy is confirmed once a missing member is removed, or answers", "[healing]") {
-  GroupOptions options = checked();
-  options.timing.snapshot_patience = 2s;
+  TunedOptions options = checked();
+  options.tuning.snapshot_patience = 2s;
   Texts t(false, options);
   t.take_down(t.follower);
   t.fill();
@@ -192,8 +192,8 @@ TEST_CASE("a copy is confirmed once a missing member is removed, or answers", "[
 
 // Catches a member that holds its log for a copy which has long been confirmed.
 TEST_CASE("a member that has missed the confirmation of a copy asks again", "[healing]") {
-  GroupOptions options = checked();
-  options.timing.snapshot_patience = 2s;
+  TunedOptions options = checked();
+  options.tuning.snapshot_patience = 2s;
   Texts t(false, options);
   t.take_down(t.third);
   t.fill();
@@ -213,7 +213,7 @@ TEST_CASE("a member that has missed the confirmation of a copy asks again", "[he
 }
 
 TEST_CASE("a trust that was refused has no effect when its member replays it", "[healing]") {
-  GroupOptions options = checked();
+  TunedOptions options = checked();
   options.retention.snapshot_log_entries = 8;
   Texts t(false, options);
   t.take_down(t.third);
@@ -244,7 +244,7 @@ TEST_CASE("a copy that was confirmed is a witness", "[healing]") {
 }
 
 TEST_CASE("a comparison from before the request confirms no source", "[healing]") {
-  GroupOptions options = checked();
+  TunedOptions options = checked();
   options.retention.trailing_entries = 4;
   Texts t(true, options);
   t.take_down(t.third);
@@ -272,7 +272,7 @@ TEST_CASE("the only voter does not overwrite a learner", "[healing]") {
 }
 
 TEST_CASE("a restart does not put a replica that differs back into service", "[healing]") {
-  GroupOptions options = checked();
+  TunedOptions options = checked();
   options.integrity.heal = GENERATE(false, true);
   Texts t(true, options);
   t.text[t.follower].keeps_files = false;
@@ -300,7 +300,7 @@ TEST_CASE("a restart does not put a replica that differs back into service", "[h
 
 TEST_CASE("a replica that differs and may not heal fails once its disk has room to note that",
           "[healing]") {
-  GroupOptions options = checked();
+  TunedOptions options = checked();
   options.integrity.heal = false;
   Texts t(true, options);
   t.text[t.follower].content[3] = '?';
@@ -337,8 +337,8 @@ TEST_CASE("healing passes over a source that is stuck", "[healing]") {
 }
 
 TEST_CASE("healing passes over a source that cannot catch up, at its pace", "[healing]") {
-  GroupOptions options = checked();
-  options.timing.snapshot_patience = 2s;
+  TunedOptions options = checked();
+  options.tuning.snapshot_patience = 2s;
   Texts t(true, options, 5);
   const NodeId behind = t.leader == NodeId{1} ? NodeId{2} : NodeId{1};
   const NodeId wrong = t.leader == NodeId{5} ? NodeId{4} : NodeId{5};
@@ -365,8 +365,8 @@ TEST_CASE("healing passes over a source that cannot catch up, at its pace", "[he
 
 // With a fixed patience, a state that takes longer to prepare might never be awaited.
 TEST_CASE("healing waits twice as long after each source that was too slow", "[healing]") {
-  GroupOptions options = checked();
-  options.timing.snapshot_patience = 2s;
+  TunedOptions options = checked();
+  options.tuning.snapshot_patience = 2s;
   Texts t(true, options);
   NodeId source;
   std::vector<Instant> changes;

@@ -39,8 +39,7 @@ class Shard final : public raft::DurableStateMachine {
     std::getline(command, key, ',');
     if (std::size_t size = 0; std::getline(command, value, ',') >> size) {
       value.resize(size, '.');
-      map_->select(key);
-      map_->put(value);
+      map_->put(key, value).value();
       return "ok";
     }
     const auto found = map_->find(key);
@@ -51,6 +50,7 @@ class Shard final : public raft::DurableStateMachine {
   std::unique_ptr<raft::SnapshotReader> capture() override { return map_->capture(); }
   Result<void> commit(Index applied, Meta meta) override { return map_->commit(applied, meta); }
   Result<std::vector<raft::MetaRecord>> load_meta() override { return map_->load_meta(); }
+  bool has_prior_state() const override { return false; }
   Index durable_index() const override { return map_->durable_index(); }
   void request_durable(Index upto) override { map_->request_durable(upto); }
   Result<void> restore(raft::SnapshotReader& from, Index applied, Meta meta) override {

@@ -64,7 +64,12 @@ if(NOT LIBRAFT_SANITIZE)
       damaged_erasure_test.cpp
       lost_end_test.cpp
       map_folder_test.cpp
+      open_folder_test.cpp
     USES raft_rocks raft_replica raft_storage raft_protocol raft_util libraft::rocksdb)
+  # Apart, because it defines pread() in another way, and preadv2().
+  raft_test(storage_page_cache_test
+    SOURCES page_cache_test.cpp
+    USES raft_rocks raft_storage raft_protocol raft_util libraft::rocksdb)
   # Apart, because it replaces operator new.
   raft_test(storage_manifest_test
     SOURCES

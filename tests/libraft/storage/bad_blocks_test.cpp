@@ -11,9 +11,9 @@
 #include <libraft/ordered_map.hpp>
 #include "crash_copy.hpp"
 #include "real_log.hpp"
-#include "storage/posix_files.hpp"
-#include "support/wait_until.hpp"
+#include "storage/rocks/posix_files.hpp"
 #include "temporary_folder.hpp"
+#include "tests/support/wait_until.hpp"
 
 namespace raft::bad_blocks_cases {
 namespace {
@@ -65,8 +65,7 @@ class BadBlock {
 Result<void> commit_keys(DurableMap& map, std::uint64_t index) {
   for (int number = 0; number < 100; ++number) {
     const Bytes key = std::to_string(number);
-    map.select(key);
-    map.put(Bytes(1'000, 'x'));
+    map.put(key, Bytes(1'000, 'x')).value();
   }
   Result<void> committed = map.commit({index}, {});
   map.request_durable({index});

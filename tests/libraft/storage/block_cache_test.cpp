@@ -4,8 +4,8 @@
 
 #include <libraft/ordered_map.hpp>
 #include "log_samples.hpp"
-#include "support/wait_until.hpp"
 #include "temporary_folder.hpp"
+#include "tests/support/wait_until.hpp"
 
 namespace raft::block_cache_cases {
 
@@ -14,8 +14,7 @@ TEST_CASE("walks keep their blocks in the cache, and scans do not", "[storage][r
   const TemporaryFolder folder;
   auto map = value_of(open_disk_map(folder / "map"));
   // A single flushed file, which no compaction replaces between two reads.
-  map->select("neighbour");
-  map->put(Bytes(GENERATE(200'000U, 1U << 20, 4U << 20), 'v'));
+  map->put("neighbour", Bytes(GENERATE(200'000U, 1U << 20, 4U << 20), 'v')).value();
   check_done(map->commit({1}, {}));
   map->request_durable({1});
   test_support::wait_until([&] { return map->durable_index() >= Index{1}; });

@@ -8,8 +8,8 @@
 #include <thread>
 
 #include "log_samples.hpp"
-#include "storage/map_database.hpp"
-#include "storage/rocks_engine.hpp"
+#include "map/rocks/map_database.hpp"
+#include "storage/rocks/rocks_engine.hpp"
 #include "temporary_folder.hpp"
 
 namespace raft::busy_readers_cases {
@@ -58,8 +58,7 @@ TEST_CASE("readers do not starve a restore of a map", "[storage][rocks][readers]
   const TemporaryFolder folder;
   const auto map = value_of(open_disk_map(folder / "map"));
   const Bytes key = "key";
-  map->select(key);
-  map->put("old");
+  map->put(key, "old").value();
   check_done(map->commit({1}, {}));
   const OverlappingReads reads([&](const OrderedMap::Visitor& visit) {
     static_cast<void>(map->get({&key, 1}, visit));

@@ -8,10 +8,10 @@
 #include <string>
 
 #include "log_samples.hpp"
-#include "storage/compaction/pool.hpp"
-#include "storage/map_database.hpp"
-#include "support/wait_until.hpp"
+#include "map/rocks/map_database.hpp"
+#include "storage/rocks/compaction_pool.hpp"
 #include "temporary_folder.hpp"
+#include "tests/support/wait_until.hpp"
 
 namespace raft::compaction_pool_cases {
 namespace {
@@ -54,8 +54,7 @@ struct Map {
   void add_tables(int count) {
     for (int table = 0; table < count; ++table) {
       applied = applied.next();
-      map->select("key");
-      map->put("value");
+      map->put("key", "value").value();
       check_done(map->commit(applied, {}));
       check_done(database->flush());
     }
@@ -97,7 +96,7 @@ TEST_CASE("the pool ends with the last map, and begins with the next", "[storage
   next.await_merge();
 }
 
-// Operators and tests/overload tell compactions from requests by the name of the thread.
+// Operators and tests/kvserver/overload tell compactions from requests by the name of the thread.
 TEST_CASE("the threads have the name of RocksDB's compaction threads", "[storage][rocks][pool]") {
   std::promise<std::string> name;
   const auto tell = [](void* argument) {

@@ -4,9 +4,9 @@
 #include <filesystem>
 
 #include "log_samples.hpp"
-#include "storage/map_database.hpp"
-#include "support/wait_until.hpp"
+#include "map/rocks/map_database.hpp"
 #include "temporary_folder.hpp"
+#include "tests/support/wait_until.hpp"
 
 namespace raft::full_map_cases {
 namespace {
@@ -79,8 +79,8 @@ struct FilledMap {
     set("max_bytes_for_level_base", std::to_string(256 * mib));
     for (const int level : {upper_level() + 1, upper_level()}) {
       for (std::uint64_t key = 0; key < key_count; ++key) {
-        map->select(std::to_string(key_count + key));
-        if ((key % 4 == 0) == (level == upper_level())) map->put(Bytes(mib / 2, 'x'));
+        if ((key % 4 == 0) != (level == upper_level())) continue;
+        map->put(std::to_string(key_count + key), Bytes(mib / 2, 'x')).value();
       }
       commit();
       merge_into(level);
@@ -110,15 +110,15 @@ struct FilledMap {
   void flush_a_table(std::uint64_t bytes, std::uint64_t first_key) {
     const std::uint64_t values = bytes / (mib / 2);
     for (std::uint64_t value = 0; value < values; ++value) {
-      map->select(std::to_string(key_count + first_key + value * (key_count / values)));
-      map->put(Bytes(mib / 2, 'y'));
+      map->put(std::to_string(key_count + first_key + value * (key_count / values)),
+               Bytes(mib / 2, 'y'))
+          .value();
     }
     commit();
   }
   void erase_a_fifth() {
     for (std::uint64_t key = 0; key < key_count; key += 5) {
-      map->select(std::to_string(key_count + key));
-      map->erase();
+      map->erase(std::to_string(key_count + key));
     }
     commit();
   }

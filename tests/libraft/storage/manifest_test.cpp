@@ -9,14 +9,14 @@
 
 #include "counted_heap.hpp"
 #include "fault_file_system.hpp"
+#include "map/rocks/map_database.hpp"
 #include "real_log.hpp"
-#include "storage/manifest/summary.hpp"
-#include "storage/map_database.hpp"
-#include "storage/posix_files.hpp"
-#include "storage/synced_ends.hpp"
-#include "storage/wal_tail.hpp"
-#include "support/wait_until.hpp"
+#include "storage/rocks/manifest_summary.hpp"
+#include "storage/rocks/posix_files.hpp"
+#include "storage/rocks/synced_ends.hpp"
+#include "storage/rocks/wal_tail.hpp"
 #include "temporary_folder.hpp"
+#include "tests/support/wait_until.hpp"
 #include "watched_env.hpp"
 
 namespace raft::manifest_cases {

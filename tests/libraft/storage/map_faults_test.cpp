@@ -5,10 +5,10 @@
 
 #include "fault_file_system.hpp"
 #include "log_samples.hpp"
+#include "map/rocks/map_database.hpp"
 #include "rocks_workload.hpp"
-#include "storage/map_database.hpp"
-#include "support/wait_until.hpp"
 #include "temporary_folder.hpp"
+#include "tests/support/wait_until.hpp"
 
 namespace raft::map_faults_cases {
 namespace {
@@ -22,8 +22,7 @@ std::unique_ptr<DurableMap> open_over(const std::shared_ptr<rocksdb::FileSystem>
 /// Commits the entry, which adds one key, and asks for a flush.
 Result<void> commit_and_flush(DurableMap& map, std::uint64_t index) {
   const Bytes key = std::to_string(index);
-  map.select(key);
-  map.put("value");
+  map.put(key, "value").value();
   Result<void> committed = map.commit({index}, {});
   map.request_durable({index});
   return committed;

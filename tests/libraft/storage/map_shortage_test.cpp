@@ -7,9 +7,9 @@
 #include <system_error>
 
 #include "log_samples.hpp"
-#include "storage/map_database.hpp"
-#include "support/wait_until.hpp"
+#include "map/rocks/map_database.hpp"
 #include "temporary_folder.hpp"
+#include "tests/support/wait_until.hpp"
 
 namespace raft::map_shortage_cases {
 namespace {
@@ -121,8 +121,7 @@ struct Disk {
 
   /// Overwrites the only key, and repeats the commit while it reports a shortage.
   void commit(std::uint64_t index) const {
-    map->select("key");
-    map->put(Bytes(10'000, 'x'));
+    map->put("key", Bytes(10'000, 'x')).value();
     Result<void> committed;
     test_support::wait_until([&] {
       committed = map->commit({index}, {});

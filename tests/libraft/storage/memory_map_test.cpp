@@ -11,9 +11,9 @@
 #include <optional>
 
 #include "counted_heap.hpp"
+#include "map/btree/builder.hpp"
 #include "random.hpp"
-#include "storage/btree/builder.hpp"
-#include "support/wait_until.hpp"
+#include "tests/support/wait_until.hpp"
 
 namespace raft::memory_map_cases {
 namespace {
@@ -24,14 +24,9 @@ using View = OrderedMap::View;
 
 constexpr std::size_t key_bytes_max = 65'535;
 
-void put(OrderedMap& map, BytesView key, BytesView value) {
-  map.select(key);
-  map.put(value);
-}
+void put(OrderedMap& map, BytesView key, BytesView value) { map.put(key, value).value(); }
 
-void erase(OrderedMap& map, BytesView key) {
-  if (map.find(key)) map.erase();
-}
+void erase(OrderedMap& map, BytesView key) { map.erase(key); }
 
 Bytes numbered(std::uint64_t number) { return "key/" + std::to_string(10'000'000 + number); }
 
@@ -252,11 +247,11 @@ TEST_CASE("keys of every permitted size are kept", "[storage][map]") {
   const auto map = make_memory_map();
   put(*map, "a", "before");
   put(*map, "z", "after");
-  for (std::size_t size = 1; size <= key_bytes_max; ++size) {
+  for (std::size_t size = 0; size <= key_bytes_max; ++size) {
     const BytesView key = BytesView(text).substr(0, size);
     put(*map, key, std::to_string(size));
     if (map->find(key) != std::to_string(size)) FAIL("a key of " << size << " bytes is lost");
-    map->erase();
+    map->erase(key);
   }
   CHECK(holds(*map, {{"a", "before"}, {"z", "after"}}));
 }
@@ -269,7 +264,7 @@ TEST_CASE("a new value may be a part of the old one", "[storage][map]") {
   put(*map, "b", expected);
   for (std::size_t step = 0; !expected.empty(); ++step) {
     const auto view = has_view ? map->view() : nullptr;
-    map->put(map->find("b").value().substr(step % 2));
+    map->put("b", map->find("b").value().substr(step % 2)).value();
     expected.erase(0, step % 2);
     REQUIRE(holds(*map, {{"a", "a"}, {"b", expected}, {"c", "c"}}));
   }
@@ -279,8 +274,7 @@ TEST_CASE("a new key may be a value of the map", "[storage][map]") {
   const auto map = make_memory_map();
   Model expected{{"a", Bytes(60, 'x')}, {"m", Bytes(60, 'x')}, {"n", Bytes(60, 'x')}, {"z", "key"}};
   for (const auto& [key, value] : expected) put(*map, key, value);
-  map->select(map->find("z").value());
-  map->put("value");
+  map->put(map->find("z").value(), "value").value();
   expected["key"] = "value";
   CHECK(holds(*map, expected));
 }
@@ -383,9 +377,8 @@ void check_tree(btree::Tree& tree, const Model& model) {
 
 void write_both(btree::Tree& tree, Pair& pair) {
   const auto [key, value] = pair.next_write();
-  const bool is_there = tree.find(key).has_value();
-  if (value) tree.put(*value);
-  if (!value && is_there) tree.erase();
+  if (pair.random.one_in(2)) tree.find(key);
+  value ? tree.put(key, *value) : tree.erase(key);
   pair.write_model(key, value);
 }
 

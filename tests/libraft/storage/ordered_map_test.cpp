@@ -7,6 +7,7 @@
 
 #include <rocksdb/perf_context.h>
 
+#include "map/rocks/map_database.hpp"
 #include "random.hpp"
 #include "temporary_folder.hpp"
 
@@ -42,13 +43,8 @@ struct UnderTest {
     }));
     return got;
   }
-  void put(BytesView key, BytesView value) {
-    find(key);
-    map->put(value);
-  }
-  void erase(BytesView key) {
-    if (find(key)) map->erase();
-  }
+  void put(BytesView key, BytesView value) { map->put(key, value).value(); }
+  void erase(BytesView key) { map->erase(key); }
   /// Makes changes visible to readers where that is a step of its own.
   void settle() {
     if (durable != nullptr) REQUIRE(durable->commit({}, {}));
@@ -90,6 +86,129 @@ TEST_CASE("what was put is found, also before it is visible to readers", "[stora
   CHECK(under.find("key") == "value");
   under.settle();
   CHECK(under.get("key") == "value");
+}
+
+// Catches a write that goes to the key that was found last, or along a path that is outdated.
+TEST_CASE("a write reaches its own key, whatever was found before", "[storage][map]") {
+  UnderTest under(GENERATE(false, true));
+  Random random(12);
+  Content model;
+  Bytes key;
+  for (int step = 0; step < 20'000; ++step) {
+    if (random.one_in(2)) key = random.one_in(50) ? "" : std::to_string(random.below(500));
+    if (random.one_in(3)) {
+      REQUIRE(under.find(key) == (model.contains(key) ? std::optional(model[key]) : std::nullopt));
+    } else if (random.one_in(3)) {
+      under.erase(key);  // It may be absent.
+      model.erase(key);
+    } else {
+      under.put(key, model[key] = random.bytes(random.below(80)));
+    }
+    if (random.one_in(100)) under.settle();
+  }
+  under.settle();
+  CHECK(read_view(*under.map->view(), 100) == model);
+}
+
+TEST_CASE("a write needs neither the bytes nor the content of an earlier find", "[storage][map]") {
+  UnderTest under(GENERATE(false, true));
+  under.put("ann", "100");
+  Bytes name = "ann";
+  under.find(name);
+  name = "bob";
+  under.put(name, "10");
+  CHECK(under.find("bob") == "10");
+  CHECK(under.find("ann") == "100");
+  REQUIRE(under.map->replace()->finish({}, {}));
+  under.put("ann", "200");
+  under.settle();
+  CHECK(read_view(*under.map->view(), 100) == Content{{"ann", "200"}});
+}
+
+TEST_CASE("a found value may be the argument of the next call", "[storage][map]") {
+  UnderTest under(GENERATE(false, true));
+  under.put("a", "b");
+  under.settle();
+  under.put("b", under.map->find("a").value());
+  under.put(under.map->find("a").value(), "c");
+  CHECK(under.find(under.map->find("a").value()) == "c");
+  under.erase(under.map->find("a").value());
+  CHECK_FALSE(under.find("b"));
+}
+
+TEST_CASE("the empty key is a key like any other", "[storage][map]") {
+  UnderTest under(GENERATE(false, true));
+  using Keys = std::vector<Bytes>;
+  under.put("", "nameless");
+  under.put("a", "1");
+  under.settle();
+  CHECK(under.get("") == "nameless");
+  CHECK(under.keys({}) == Keys{"", "a"});
+  CHECK(under.keys({.after = ""}) == Keys{"a"});
+  CHECK(under.keys({.descending = true}) == Keys{"a", ""});
+  CHECK(under.keys({.after = "", .descending = true}).empty());
+  CHECK(under.keys({.prefix = "a", .before = ""}) == Keys{"", "a"});
+  CHECK(read_view(*under.map->view(), 1) == Content{{"", "nameless"}, {"a", "1"}});
+  under.erase("");
+  under.settle();
+  CHECK(under.keys({}) == Keys{"a"});
+}
+
+// The memory map of release 0.13.0 wrote these bytes, and could load only the first sample.
+TEST_CASE("snapshots with the empty key load, and are written as before", "[storage][map]") {
+  using namespace std::string_literals;
+  const auto [bytes, content] = GENERATE(table<Bytes, Content>({
+      {"raftmap\1\0\0\0\0\0\0\0\0\0\0"s, Content{}},
+      {"raftmap\1\0\0\0\0\0\0\0\0\1\0\0\0\0\0\0\0"s, Content{{""s, ""s}}},
+      {"raftmap\1\0\0\4\0\0\0zero\0\0\1\0\0\0\0\0\0\0"s, Content{{""s, "zero"s}}},
+      {"raftmap\1\0\0\10\0\0\0nameless\3\0\3\0\0\0ann100\0\0\2\0\0\0\0\0\0\0"s,
+       Content{{"", "nameless"}, {"ann", "100"}}},
+  }));
+  UnderTest under(GENERATE(false, true));
+  for (std::size_t size = 0; size < bytes.size(); ++size) {
+    REQUIRE(under.map->restore(*snapshot_of(bytes.substr(0, size))).code() == Errc::corrupt);
+  }
+  CHECK(under.map->restore(*snapshot_of(bytes + '\0')).code() == Errc::corrupt);
+  struct SingleBytes final : SnapshotReader {
+    Result<Bytes> read(std::size_t) override { return whole->read(1); }
+    std::unique_ptr<SnapshotReader> whole;
+  } slow;
+  slow.whole = snapshot_of(bytes);
+  REQUIRE(under.map->restore(GENERATE(false, true) ? slow : *slow.whole));
+  CHECK(read_view(*under.map->view(), 1) == content);
+  CHECK(read_all(*under.map->capture()).value() == bytes);
+}
+
+TEST_CASE("a key that is too long is refused, and changes nothing", "[storage][map]") {
+  UnderTest under(GENERATE(false, true));
+  const Bytes longest(65'535, 'k');
+  const Bytes too_long = longest + 'k';
+  under.put(longest, "value");
+  CHECK_FALSE(under.find(too_long));
+  CHECK(under.map->put(too_long, "other").code() == Errc::too_large);
+  under.erase(too_long);
+  under.settle();
+  CHECK(under.map->replace()->add(too_long, "other").code() == Errc::too_large);
+  REQUIRE(under.map->restore(*snapshot_of(read_all(*under.map->capture()).value())));
+  CHECK((read_view(*under.map->view(), 1) == Content{{longest, "value"}}));
+}
+
+// Release 0.13.0 stored such a key. Catches a backup that passes its check and cannot be restored.
+TEST_CASE("a capture fails at a stored key that is too long, until it is erased",
+          "[storage][map]") {
+  const TemporaryFolder folder;
+  const Bytes too_long(70'000, 'k');
+  const auto database = storage::MapDatabase::open(folder / "kv", {}).value();
+  rocksdb::WriteBatch batch;
+  REQUIRE(batch.Put(Bytes(storage::generations[0]) + too_long, "value").ok());
+  REQUIRE(database->write(batch));
+  const auto map = storage::map_over(database).value();
+  CHECK(read_all(*map->capture()).code() == Errc::too_large);
+  CHECK_FALSE(map->damage());
+  CHECK(map->find(too_long) == "value");
+  map->erase(too_long);
+  REQUIRE(map->commit({1}, {}));
+  CHECK(read_all(*map->capture()));
 }
 
 TEST_CASE("a reader of several keys may stop early", "[storage][map]") {
@@ -344,7 +463,7 @@ TEST_CASE("random scans visit what a map holds", "[storage][map]") {
     return key;
   };
   for (int i = 0; i < 60; ++i) {
-    const Bytes key = some_key();
+    const Bytes key = i == 0 ? "" : some_key();
     under.put(key, "");
     model[key] = 0;
   }
@@ -365,6 +484,33 @@ TEST_CASE("random scans visit what a map holds", "[storage][map]") {
   }
 }
 
+// Catches a jump that starts a scan of a later moment, or leaves the range.
+TEST_CASE("a scan jumps over keys, and still shows one moment", "[storage][map]") {
+  UnderTest under(GENERATE(false, true));
+  const bool descending = GENERATE(false, true);
+  for (const char* key : {"a", "b1", "b2", "b3", "b4", "b5", "b6", "c"}) under.put(key, "old");
+  under.settle();
+  std::vector<Bytes> targets =
+      descending ? std::vector<Bytes>{"b", "b25", "b5"} : std::vector<Bytes>{"b9", "b40", "b2"};
+  Bytes seen;
+  Bytes target;
+  const auto visit = [&](BytesView key, BytesView value) {
+    seen.append(key).append("=").append(value).append(" ");
+    return key == (descending ? "b4" : "b3");  // Its neighbour is visited without a jump.
+  };
+  const auto skip = [&]() -> std::optional<BytesView> {
+    REQUIRE_FALSE(targets.empty());
+    for (const char* key : {"b2", "b3", "b35", "b4", "b5"}) under.put(key, "new");
+    under.settle();
+    target = targets.back();
+    targets.pop_back();
+    return target;
+  };
+  REQUIRE(under.map->skip_scan({"b", {}, descending}, visit, skip));
+  CHECK(seen == (descending ? "b6=old b4=old b3=old b2=old " : "b1=old b3=old b4=old b5=old "));
+  CHECK(targets.empty());
+}
+
 // Would catch a search ahead that leaves the tree, or takes the place of the key looked up last.
 TEST_CASE("to expect keys changes nothing", "[storage][map]") {
   UnderTest under(GENERATE(false, true));
@@ -381,10 +527,10 @@ TEST_CASE("to expect keys changes nothing", "[storage][map]") {
       REQUIRE(found.has_value() == model.contains(key));
       under.map->expect(keys);
       if (found && random.one_in(3)) {
-        under.map->erase();
+        under.map->erase(key);
         model.erase(key);
       } else {
-        under.map->put(key);
+        under.put(key, key);
         model[key] = key;
       }
     }

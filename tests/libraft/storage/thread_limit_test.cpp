@@ -9,8 +9,8 @@
 
 #include <libraft/ordered_map.hpp>
 #include "log_samples.hpp"
-#include "support/wait_until.hpp"
 #include "temporary_folder.hpp"
+#include "tests/support/wait_until.hpp"
 
 namespace raft::thread_limit_cases {
 
@@ -26,7 +26,7 @@ TEST_CASE("opening a map fails if a thread is refused", "[storage][rocks]") {
   threads_left = allowed;
   const auto refused = open_disk_map(folder / "map");
   REQUIRE_FALSE(refused);
-  CHECK(refused.code() == Errc::storage_failed);
+  CHECK(refused.code() == Errc::busy);
   CHECK(refused.error().detail.starts_with(folder / "map: cannot start a thread"));
   threads_left = 4;  // Two compact, one deletes files, and one is RocksDB's timer.
   const auto first = value_of(open_disk_map(folder / "map"));

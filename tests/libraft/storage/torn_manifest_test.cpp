@@ -5,10 +5,10 @@
 #include <vector>
 
 #include "fault_file_system.hpp"
+#include "map/rocks/map_database.hpp"
 #include "real_log.hpp"
-#include "storage/map_database.hpp"
-#include "storage/synced_ends.hpp"
-#include "storage/wal_tail.hpp"
+#include "storage/rocks/synced_ends.hpp"
+#include "storage/rocks/wal_tail.hpp"
 #include "temporary_folder.hpp"
 #include "watched_env.hpp"
 
@@ -172,8 +172,7 @@ Bytes with_record(Bytes manifest, std::size_t bytes) {
 }
 
 Result<void> commit_step(DurableMap& map, std::uint64_t step) {
-  map.select(key_of(step));
-  map.put("value");
+  map.put(key_of(step), "value").value();
   return map.commit({step}, {});
 }
 

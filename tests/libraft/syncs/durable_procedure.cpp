@@ -13,13 +13,13 @@
 #include <libraft/raft.hpp>
 #include <map>
 
-#include "kvserver/process/data_folder.hpp"
+#include "kvserver/daemon/data_folder.hpp"
 #include "legacy/folder_switch.hpp"
 #include "storage/identity.hpp"
-#include "storage/posix_files.hpp"
-#include "storage/rocks_engine.hpp"
+#include "storage/rocks/posix_files.hpp"
+#include "storage/rocks/rocks_engine.hpp"
+#include "storage/rocks/synced_ends.hpp"
 #include "storage/snapshot_files.hpp"
-#include "storage/synced_ends.hpp"
 
 namespace {
 
@@ -110,11 +110,7 @@ const Steps file_steps{
     {"replace-path", [] { replace_path("in/from", "in/to").value(); }},
     {"decide-switch", [] { legacy::decide_switch("data").value(); }},
     {"settle-switch", [] { legacy::settle_switch("data").value(); }},
-    {"move-node-files",
-     [] {
-       const kv::Failure failure = kv::move_node_files("data", "data/replaced-1");
-       if (failure) throw std::runtime_error(failure.text);
-     }},
+    {"move-node-files", [] { kv::node_files("data").set_aside("1").value(); }},
 };
 
 void write_log() {
@@ -178,11 +174,6 @@ const Steps node_steps{
     {"serve", [] { with_server(serve); }},
     {"back-up", [] { with_server([](Server& server) { server.backup("in/backup"); }); }},
     {"recover", [] { recover("data", {1}, MachineKind::is_volatile).value(); }},
-    {"skip-indexes",
-     [] {
-       Counter counter;
-       skip_indexes("data", counter).value();
-     }},
     {"recover-group",
      [] {
        Counter counter;

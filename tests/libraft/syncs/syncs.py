@@ -2,7 +2,7 @@
 
 Each row of the table is a procedure that promises durability. It runs on real files, with its
 n-th sync or rename failing, for each n until no call is left to fail. RocksDB's own calls never
-fail here; tests/storage covers them.
+fail here; tests/libraft/storage covers them.
 
 * A failed call must end the procedure with an error that names the cause.
 * A file or folder must be synced before it is renamed, also in a run that fails.
@@ -164,9 +164,10 @@ def node_rows() -> Iterator[Row]:
     yield Row("node.restore", steps("bootstrap"), [*backed_up, restore],
               excused={"removal data/restore": "a member never takes that file"})
     yield Row("node.recover", steps("recover"), founded)
-    yield Row("node.skip-indexes", steps("skip-indexes"), founded)
+    yield Row("node.skip-indexes", steps("bootstrap"), [steps("bootstrap", "recover")])
     yield Row("node.recover-group", steps("recover-group"), founded)
-    yield Row("node.erase-group", steps("erase-group"), [steps("bootstrap", "skip-indexes")])
+    yield Row("node.erase-group", steps("erase-group"),
+              [steps("bootstrap", "recover", "bootstrap")])
     yield Row("raftctl.restore", restore, backed_up)
 
 

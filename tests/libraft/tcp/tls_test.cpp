@@ -1,6 +1,6 @@
 // Who is let in with TLS, and what both sides are told. That links work over it as without is in
 // transport_conformance_test.cpp.
-#include "net/tls.hpp"
+#include "transport/tcp/tls.hpp"
 
 #include <openssl/ssl.h>
 
@@ -18,10 +18,10 @@
 #include <string>
 #include <vector>
 
-#include "net/raw_client.hpp"
-#include "net/tcp_node.hpp"
-#include "net/worlds.hpp"
-#include "support/certificates.hpp"
+#include "tests/libraft/tcp/raw_client.hpp"
+#include "tests/libraft/tcp/tcp_node.hpp"
+#include "tests/libraft/tcp/worlds.hpp"
+#include "tests/support/certificates.hpp"
 
 namespace tls_cases {
 
@@ -210,7 +210,7 @@ TEST_CASE("unusable files are named, with what is wrong with them", "[net][tls]"
   const Authority ours;
   const Authority another;
   const TlsFiles good = ours.issue("node");
-  REQUIRE(read(good).check().accepted);
+  REQUIRE(read(good).check());
 
   TlsFiles files = good;
   files.certificate = "/no/such.pem";
@@ -218,25 +218,45 @@ TEST_CASE("unusable files are named, with what is wrong with them", "[net][tls]"
         "cannot use the certificate '/no/such.pem': No such file or directory");
   files = good;
   files.key = ours.issue("other").key;
-  CHECK(why_unreadable(files) == "cannot use the key '" + files.key + "': key values mismatch");
+  CHECK(why_unreadable(files) == "cannot use the key '" + files.key +
+                                     "': it does not belong to the certificate '" +
+                                     good.certificate + "'");
   files.key = ours.key_of_another_type();
   CHECK(why_unreadable(files) ==
         "cannot use the key '" + files.key + "': the certificate has another type of key");
   files = good;
   files.authority = good.key;
   CHECK(why_unreadable(files).find("cannot use the CA '" + good.key) == 0);
+  files.authority.clear();
+  CHECK(why_unreadable(files) == "TLS between nodes needs a certificate, a key and a CA");
 
   files = good;
   files.authority = another.file();
-  const auto checked = read(files).check().accepted;
+  const auto checked = read(files).check();
   REQUIRE_FALSE(checked);
   CHECK(checked.error().detail.find("not signed by the cluster's CA") != std::string::npos);
-  const auto expired = read(ours.issue("late", -1s)).check().accepted;
+  const auto expired = read(ours.issue("late", -1s)).check();
   REQUIRE_FALSE(expired);
   CHECK(expired.error().detail.find("certificate has expired") != std::string::npos);
-  const auto unsignable = read(ours.issue("odd", 1h, "secp256k1")).check().accepted;
-  REQUIRE_FALSE(unsignable);
-  CHECK(unsignable.error().detail.find("no handshake works") != std::string::npos);
+  CHECK_THAT(why_unreadable(ours.issue("odd", 1h, "secp256k1")),
+             Catch::Contains("no handshake works"));
+}
+
+// tests/kvserver/operator/certificates.py has all the ways in which people save these files.
+TEST_CASE("a file that OpenSSL cannot read is refused with its cause", "[net][tls]") {
+  const Authority ours;
+  const auto [content, cause] = GENERATE(table<std::string, std::string>(
+      {{"0\x82\x01", "convert DER"},
+       {"-----BEGIN ENCRYPTED PRIVATE KEY-----\nAA==\n-----END ENCRYPTED PRIVATE KEY-----\n",
+        "has a password"},
+       {"  -----BEGIN CERTIFICATE-----\n  AA==\n  -----END CERTIFICATE-----\n", "indented"},
+       {std::string((std::size_t{1} << 20) + 1, '#'), "larger than 1MiB"}}));
+  for (const auto file : {&TlsFiles::certificate, &TlsFiles::key, &TlsFiles::authority}) {
+    TlsFiles files = ours.issue("node");
+    files.*file += ".bad";
+    std::ofstream(files.*file) << content;
+    CHECK_THAT(why_unreadable(files), Catch::Contains(files.*file) && Catch::Contains(cause));
+  }
 }
 
 }  // namespace tls_cases

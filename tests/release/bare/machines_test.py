@@ -174,5 +174,5 @@ def passes(row, checkout):
 
 
 if __name__ == "__main__":
-    root = Path(sys.argv[1]).resolve() if sys.argv[1:] else HERE.parents[1]
+    root = Path(sys.argv[1]).resolve() if sys.argv[1:] else HERE.parents[2]
     sys.exit(0 if all([passes(row, root) for row in ROWS]) else 1)

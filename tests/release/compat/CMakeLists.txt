@@ -70,8 +70,8 @@ foreach(release 9ee54bd 8814f5e c03c8b7 8d9fa19 c28e5aa)
 endforeach()
 
 compat_test(breaks own breaks.py QUICK)
-# tests/package installs the library.
-if(package IN_LIST folders)
+# tests/release/package installs the library.
+if("release/package" IN_LIST folders)
   compat_test(programs.library own
     library_programs.py ${CMAKE_CURRENT_BINARY_DIR}/../package/prefix ${CMAKE_CXX_COMPILER})
   set_property(TEST ${test_prefix}compat.programs.library PROPERTY FIXTURES_REQUIRED installed)

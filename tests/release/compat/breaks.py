@@ -19,6 +19,8 @@ BREAKS = [
           "other than loopback needs tokens and TLS"),
     Break("raftctl", "backups and stopped nodes, with the last release's tool", "a newer version",
           "`raftctl` of 0.13.0"),
+    Break("library", "map_node", "map_counters.hpp", "take their key"),
+    Break("library", "simulate_map", "map_counters.hpp", "take their key"),
 ]
 TESTS = ("surface", "raftctl", "library", "clients")
 

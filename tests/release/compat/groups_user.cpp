@@ -103,7 +103,7 @@ class Process {
     options.priority = id == versioned && node->identity().id == raft::NodeId{1} ? 2 : 1;
     options.integrity = {.compare = id == disputed || id == outvoted, .heal = id == disputed};
     if (id == disputed) options.retention = {.trailing_entries = 0, .log_hold_bytes_max = 1};
-    journals_.at(id.value).text.clear();
+    journals_.at(id.value) = Journal();
     return node->start_group(options, journals_.at(id.value));
   }
   void stop(raft::GroupId id) const { node->async_stop_group(id, 1s, use_future).get(); }

@@ -128,6 +128,7 @@ class DurableJournal final : public Journal<raft::DurableStateMachine> {
     return records;
   }
   raft::Index durable_index() const override { return {applied_.load()}; }
+  bool has_prior_state() const override { return false; }
   void request_durable(raft::Index) override {}
 
  private:

@@ -11,8 +11,8 @@ VERSIONS = {"aa8bf2e": 0, "c412ef1": 1, "b8cf9d4": 2, "9ee54bd": 3, "8814f5e": 4
 RELEASES = list(VERSIONS)
 LAST = RELEASES[-1]
 LIBRARY_PORTS = dict(zip(RELEASES, (24656, 24661, 24666, 24671, 24680, 24685, 24695, 24685)))
-ROOT = pathlib.Path(__file__).resolve().parents[2]
-FIXTURES = ROOT / "tests/compat/fixtures"
+ROOT = pathlib.Path(__file__).resolve().parents[3]
+FIXTURES = ROOT / "tests/release/compat/fixtures"
 
 
 def library_port(release):

@@ -27,7 +27,7 @@ run_one_node() {
   docker version --format 'Docker {{.Server.Version}}'
   docker import /srv/base.tar debian:12-slim
   cd "$repository" || exit
-  follow operations.md Docker
+  follow deploy.md Docker
   await says healthy health kvserver
   kvctl put name ann
   prints ann docker exec kvserver kvctl get name "${slow_client[@]:?}"
@@ -47,7 +47,7 @@ limit_memory() {
       *) command docker "$@" ;;
     esac
   }
-  follow operations.md Docker
+  follow deploy.md Docker
   kvctl status --wait=15m
   prints ann kvctl get name
   prints $(((728 - 128) / 3 << 20)) jq .max_data <(curl -fsS 127.0.0.1:6001/v1/status)

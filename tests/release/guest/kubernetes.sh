@@ -162,7 +162,7 @@ expect_members() {
 }
 
 start() {
-  follow operations.md Kubernetes
+  follow deploy.md Kubernetes
   await kvctl put name ann
   expect_members 3
 }
@@ -192,7 +192,7 @@ last_exit_code() {
 
 # from_table TASK ID prints the task's first command of kubectl in the manual's table.
 from_table() {
-  grep "^| $1" "$repository/docs/server/operations.md" | grep -o 'kubectl [^`]*' | sed -n "1{s/ID/$2/g; p}"
+  grep "^| $1" "$repository/docs/server/deploy.md" | grep -o 'kubectl [^`]*' | sed -n "1{s/ID/$2/g; p}"
 }
 
 lose_volume() {
@@ -220,6 +220,6 @@ grow_and_shrink() {
 lose_majority() {
   kubectl delete {pvc/data-,pod/}kvserver-{1,3}
   await says 69 last_exit_code kvserver-1  # No leader answers its join.
-  follow operations.md 'A lost majority on Kubernetes'
+  follow backups.md 'A lost majority on Kubernetes'
   expect_members 3
 }

@@ -28,7 +28,7 @@ property() { systemctl show --value --property="$1" "${@:2}" | xargs; }
 expect_cluster() {
   cd /root/cluster || exit
   await says 'active active active' property ActiveState "${nodes[@]}"
-  follow chores.md Chores
+  follow deploy.md 'Use it from the command line' 1
   prints ann kvctl get name
   prints /var/lib/kvserver/node-3/kv/CURRENT compgen -G '/var/lib/kvserver/*/kv/CURRENT'  # RocksDB's.
 }
@@ -44,9 +44,9 @@ install_cluster() {
   printf '[Service]\nEnvironment=KVSERVER_STORE=rocksdb\n' >/etc/systemd/system/kvserver@3.service.d/store.conf
   cd cluster || exit
   cp -r "/srv/$1" packages
-  follow first-cluster.md Install 2
-  follow first-cluster.md 'Start three nodes'
-  follow first-cluster.md 'Use it from the command line'
+  follow deploy.md Install 2
+  follow deploy.md 'Start three nodes'
+  follow deploy.md 'Use it from the command line'
 }
 
 upgrade() {
@@ -54,7 +54,7 @@ upgrade() {
   expect_cluster
   rm packages/*
   cp /srv/new/* packages
-  under_load follow chores.md Upgrade
+  under_load follow upgrading.md 'Upgrade each node'
   for process in $(property MainPID "${nodes[@]}"); do
     dpkg-deb --fsys-tarfile packages/*.deb | tar -xO ./usr/bin/kvserver | cmp - "/proc/$process/exe"
   done
@@ -69,7 +69,7 @@ reload() {
   local processes former n
   expect_cluster
   processes=$(property MainPID "${nodes[@]}") former=$(<node-1.pem)
-  follow chores.md 'Renew the certificates'
+  follow security.md 'Renewing certificates'
   [ "$(<node-1.pem)" != "$former" ] || fail "the certificate is the old one"
   for n in 1 2 3; do await serves_certificate $n; done
   prints "$processes" property MainPID "${nodes[@]}"
@@ -83,7 +83,7 @@ replace() {
   former=$(third_instance)
   if systemctl start kvserver-replace@3; then fail "a running node was replaced"; fi
   prints "$former" third_instance
-  renews third_instance follow first-cluster.md 'Replace a node'
+  renews third_instance follow members.md 'Replacing a node'
 
   # systemd restarts a killed node. But it gives up on one that has lost its data.
   rm -r /var/lib/kvserver/node-2

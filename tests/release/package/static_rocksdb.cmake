@@ -25,7 +25,7 @@ endfunction()
 
 # The user's program runs, and has RocksDB within it.
 function(expect_static_program name)
-  run(${CMAKE_COMMAND} -G Ninja -S ${SOURCE}/tests/package/static_rocksdb -B ${work}/${name}
+  run(${CMAKE_COMMAND} -G Ninja -S ${SOURCE}/tests/release/package/static_rocksdb -B ${work}/${name}
       -DCMAKE_CXX_COMPILER=${CXX} -DCMAKE_PREFIX_PATH=${FOLDER}/prefix ${ARGN})
   run(${CMAKE_COMMAND} --build ${work}/${name})
   run(${work}/${name}/on_disk ${work}/${name}/map)
@@ -57,6 +57,6 @@ expect_without_rtti(static)
 make_package(no_rtti ${work}/no_rtti/librocksdb.a)
 run(objcopy --redefine-sym _ZTIN7rocksdb6LoggerE=hidden ${archive} ${work}/no_rtti/librocksdb.a)
 expect_without_rtti(no_rtti
-  map_database.cpp rocks_common.cpp rocks_engine.cpp rocks_iterator.cpp rocks_splitter.cpp
-  summary.cpp wal_files.cpp)
+  manifest_summary.cpp map_database.cpp rocks_common.cpp rocks_engine.cpp rocks_iterator.cpp
+  rocks_splitter.cpp rocks_tables.cpp wal_files.cpp)
 file(REMOVE_RECURSE ${work})

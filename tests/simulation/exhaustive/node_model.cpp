@@ -1,4 +1,4 @@
-#include "exhaustive/node_model.hpp"
+#include "tests/simulation/exhaustive/node_model.hpp"
 
 #include <algorithm>
 #include <chrono>
@@ -50,7 +50,7 @@ NodeModel::NodeModel(const Bounds& bounds, NodeId id)
   options_.seed = id.value;
   options_.pre_vote = bounds.pre_vote;
   options_.check_quorum = bounds.check_quorum;
-  options_.limits.gathered_bytes_max = 0;  // Entries on their way one behind the other say more.
+  options_.tuning.gathered_bytes_max = 0;  // Entries on their way one behind the other say more.
   Reaction nothing;
   start(nothing);
 }

@@ -26,7 +26,7 @@ Family steps_of_maintenance() {
            "a disk stays stalled",
            "a group is deleted during a fault",
            "a group moves",
-           "a group's id is used again",
+           "a group is erased everywhere",
            "a host is down",
            "a host is replaced",
            "a leader dies as it is elected",

@@ -1,4 +1,4 @@
-include(${PROJECT_SOURCE_DIR}/tests/core/model.cmake)
+include(${PROJECT_SOURCE_DIR}/tests/libraft/core/model.cmake)
 
 # The sanitizers see the simulator at work, in whole clusters.
 if(NOT LIBRAFT_SANITIZE)
@@ -10,7 +10,8 @@ if(NOT LIBRAFT_SANITIZE)
       checkers_message_test.cpp checkers_durability_test.cpp
     USES core_model)
   raft_test(sim_liveness_test
-    SOURCES fleet_test.cpp former_leader_test.cpp liveness_test.cpp missing_links_test.cpp
+    SOURCES fleet_test.cpp former_leader_test.cpp known_commands_test.cpp liveness_test.cpp
+      missing_links_test.cpp
     USES raft_scenarios raft_replica raft_core raft_storage raft_protocol raft_util)
   raft_test(sim_outstanding_changes_test
     SOURCES outstanding_changes_test.cpp
@@ -50,14 +51,13 @@ if(NOT LIBRAFT_SANITIZE)
 
   raft_test(sim_command_test
     SOURCES command_test.cpp
-      ${PROJECT_SOURCE_DIR}/libraft/raft-sim/apart.cpp
-      ${PROJECT_SOURCE_DIR}/libraft/raft-sim/attempt.cpp
-      ${PROJECT_SOURCE_DIR}/libraft/raft-sim/reach.cpp
-      ${PROJECT_SOURCE_DIR}/libraft/raft-sim/record.cpp
-      ${PROJECT_SOURCE_DIR}/libraft/raft-sim/subject.cpp
-      ${PROJECT_SOURCE_DIR}/libraft/raft-sim/summary_text.cpp
+      ${PROJECT_SOURCE_DIR}/tests/simulation/raft-sim/apart.cpp
+      ${PROJECT_SOURCE_DIR}/tests/simulation/raft-sim/attempt.cpp
+      ${PROJECT_SOURCE_DIR}/tests/simulation/raft-sim/reach.cpp
+      ${PROJECT_SOURCE_DIR}/tests/simulation/raft-sim/record.cpp
+      ${PROJECT_SOURCE_DIR}/tests/simulation/raft-sim/subject.cpp
+      ${PROJECT_SOURCE_DIR}/tests/simulation/raft-sim/summary_text.cpp
     USES raft_scenarios)
-  target_include_directories(sim_command_test PRIVATE ${PROJECT_SOURCE_DIR}/libraft)
 endif()
 
 # Whole clusters: what failed once, many seeds, and some of them again in the builds whose traces must

@@ -3,7 +3,7 @@
 #include <chrono>
 
 #include "sim/checkers/checks.hpp"
-#include "sim/checkers_lab.hpp"
+#include "tests/simulation/sim/checkers_lab.hpp"
 
 namespace raft::sim::checkers_durability_cases {
 namespace {
@@ -289,10 +289,11 @@ TEST_CASE("a refusal that was none is D7", "[sim][checkers]") {
 TEST_CASE("more callers than may wait are D10", "[sim][checkers]") {
   Led lab;
   const Limits& limits = lab.core(1).options().limits;
-  lab.checkers().waiting(lab.view(1), limits.pending_proposals_max, limits.pending_reads_max);
+  const core::Tuning& tuning = lab.core(1).options().tuning;
+  lab.checkers().waiting(lab.view(1), limits.pending_proposals_max, tuning.pending_reads_max);
   CHECK(lab.violated() == "");
   SECTION("proposals") { lab.checkers().waiting(lab.view(1), limits.pending_proposals_max + 1, 0); }
-  SECTION("reads") { lab.checkers().waiting(lab.view(1), 0, limits.pending_reads_max + 1); }
+  SECTION("reads") { lab.checkers().waiting(lab.view(1), 0, tuning.pending_reads_max + 1); }
   CHECK(lab.violated() == "D10");
 }
 
@@ -301,6 +302,7 @@ TEST_CASE("more handed out than a machine takes is D10", "[sim][checkers]") {
   Ghost ghost;
   WatchedNode node = lab.watch(1, ghost);
   const Limits& limits = lab.core(1).options().limits;
+  const core::Tuning& tuning = lab.core(1).options().tuning;
   Sight now = node.seen;
   const auto hand_out = [&](std::size_t bytes) {
     const Index index = node.log.last_index().next();
@@ -310,7 +312,7 @@ TEST_CASE("more handed out than a machine takes is D10", "[sim][checkers]") {
     check_limits(ghost, node, now);
     return ghost.report.first() ? ghost.report.first()->invariant : "";
   };
-  CHECK(hand_out(limits.apply_bytes_max) == "");
+  CHECK(hand_out(tuning.apply_bytes_max) == "");
   CHECK(hand_out(limits.command_bytes_max + (std::size_t{64} << 10)) == "D10");
 }
 

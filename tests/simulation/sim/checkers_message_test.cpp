@@ -4,7 +4,7 @@
 
 #include "sim/checkers/checks.hpp"
 #include "sim/checkers/stale_requests.hpp"
-#include "sim/checkers_lab.hpp"
+#include "tests/simulation/sim/checkers_lab.hpp"
 
 namespace raft::sim::checkers_message_cases {
 namespace {
@@ -29,9 +29,11 @@ struct Led : Lab {
 };
 
 /// What is reported of a peer whose leader has a log up to 5, committed up to 3.
-std::string judge(const core::Progress& peer, const Limits& limits = {}) {
+std::string judge(const core::Progress& peer, const core::Tuning& tuning = {}) {
   Report report;
-  check_peer(report, peer, limits, Index{5}, Index{3});
+  core::Options options;
+  options.tuning = tuning;
+  check_peer(report, peer, options, Index{5}, Index{3});
   return first(report);
 }
 
@@ -142,7 +144,7 @@ TEST_CASE("an append of what its sender does not have is T7", "[sim][checkers]")
 
 TEST_CASE("messages without end in one step are T8", "[sim][checkers]") {
   Led lab;
-  const auto few = lab.core(1).options().limits.inflight_appends_max;
+  const auto few = lab.core(1).options().tuning.inflight_appends_max;
   for (std::size_t i = 0; i < few; ++i) {
     lab.checkers().sends(lab.view(1), lab.message(1, 2, lab.term, Heartbeat{}));
   }

@@ -6,7 +6,7 @@
 #include <string>
 
 #include "maintenance/maintenance.hpp"
-#include "sim/calm_cluster.hpp"
+#include "tests/simulation/sim/calm_cluster.hpp"
 
 namespace raft::sim::fleet_cases {
 
@@ -33,7 +33,7 @@ struct Fleets : Registered {
       CHECK(run(seed, Barrier::all_nodes) == "");
     }
     CHECK(reached["maintenance: a group is deleted during a fault"] > 0);
-    CHECK(reached["maintenance: a group's id is used again"] > 0);
+    CHECK(reached["maintenance: a group is erased everywhere"] > 0);
   }
 
   std::map<std::string, std::uint64_t> reached;

@@ -112,6 +112,7 @@ class Journal : public DurableStateMachine {
     return Bytes(reply);
   }
   Index durable_index() const override { return durable_; }
+  bool has_prior_state() const override { return false; }
   void request_durable(Index) override {
     if (bug_ == Bug::durable_before_sync) durable_ = applied_;
     if (bug_ == Bug::syncs_staged && !staged_.empty())

@@ -5,9 +5,9 @@
 #include <fstream>
 #include <sstream>
 
-#include "sim/calm_cluster.hpp"
 #include "sim/run/script.hpp"
 #include "storage/snapshot_format.hpp"
+#include "tests/simulation/sim/calm_cluster.hpp"
 
 namespace raft::sim {
 namespace {
@@ -206,8 +206,8 @@ TEST_CASE("a member whose disk hangs is no member without room", "[sim][regressi
   profile.allowed = {Fault::stalled_disk};
   profile.group.retention.trailing_entries = 0;
   profile.group.retention.snapshot_log_entries = 1;
-  profile.group.limits.inflight_appends_max = 1;
-  profile.group.timing.snapshot_patience = 1s;
+  profile.group.tuning.inflight_appends_max = 1;
+  profile.group.tuning.snapshot_patience = 1s;
   CalmCluster scene(profile);
   scene.liveness.judge();
   CHECK(scene.violation() == "");

@@ -10,11 +10,12 @@ else()
 
   # As in a user's tests, ThreadSanitizer sees the tasks, and the simulator is built without it. The
   # exception is the file that passes control between the tasks' threads.
-  set(coroutine ${PROJECT_SOURCE_DIR}/libraft/src/sandbox/coroutine.cpp)
+  set(coroutine ${PROJECT_SOURCE_DIR}/libraft/sim/sandbox/coroutine.cpp)
   add_executable(test_cluster_threads_test EXCLUDE_FROM_ALL ${cases} ${coroutine})
   set_source_files_properties(${coroutine} PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
   set_target_properties(test_cluster_threads_test PROPERTIES UNITY_BUILD ON LINKS_PRODUCT_FIRST OFF)
-  target_include_directories(test_cluster_threads_test PRIVATE ${PROJECT_SOURCE_DIR}/libraft/src)
+  target_include_directories(test_cluster_threads_test PRIVATE
+    ${PROJECT_SOURCE_DIR}/libraft ${PROJECT_SOURCE_DIR}/libraft/src)
   target_compile_options(test_cluster_threads_test PRIVATE -fsanitize=thread -g1)
   target_link_options(test_cluster_threads_test PRIVATE -fsanitize=thread)
   target_link_libraries(test_cluster_threads_test PRIVATE
@@ -29,8 +30,8 @@ else()
   raft_test(test_cluster_real_test SOURCES real_test.cpp USES libraft::sim libraft::raft)
 
   # The test runs without arguments, and the bench with the argument "bench".
-  add_executable(two_worlds EXCLUDE_FROM_ALL ../system/two_worlds.cpp)
-  target_include_directories(two_worlds PRIVATE ..)
+  add_executable(two_worlds EXCLUDE_FROM_ALL ../../kvserver/system/two_worlds.cpp)
+  target_include_directories(two_worlds PRIVATE ${PROJECT_SOURCE_DIR})
   target_link_libraries(two_worlds PRIVATE libraft::sim libraft::raft libraft_flags test_flags)
   raft_register(test_cluster_two_worlds COMMAND two_worlds)
 
@@ -55,7 +56,7 @@ else()
     cmake_path(GET tree FILENAME name)
     raft_register(test_cluster_same_traces_in_${name} OTHER_TREES
       COMMAND ${CMAKE_COMMAND} -DBINARY=$<TARGET_FILE:test_cluster_test>
-        -DOTHER=${tree}/tests/test_cluster/test_cluster_test
+        -DOTHER=${tree}/tests/simulation/test_cluster/test_cluster_test
         -P ${CMAKE_CURRENT_SOURCE_DIR}/same_traces.cmake)
   endforeach()
 endif()

@@ -9,7 +9,7 @@
 #include <sstream>
 
 #include <libraft/bytes.hpp>
-#include "test_cluster/counter.hpp"
+#include "tests/simulation/test_cluster/counter.hpp"
 
 namespace cluster_test::actions {
 namespace {
@@ -59,6 +59,7 @@ class StoredCounter final : public raft::DurableStateMachine {
     return records;
   }
   raft::Index durable_index() const override { return durable_; }
+  bool has_prior_state() const override { return false; }
   void request_durable(raft::Index) override { sync(); }
   raft::Result<void> restore(raft::SnapshotReader& snapshot, raft::Index applied,
                              std::span<const raft::MetaRecord> meta) override {

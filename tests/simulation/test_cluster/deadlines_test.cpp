@@ -10,7 +10,7 @@
 #include <sstream>
 
 #include <libraft/bytes.hpp>
-#include "test_cluster/counter.hpp"
+#include "tests/simulation/test_cluster/counter.hpp"
 
 namespace cluster_test::deadlines {
 
@@ -134,6 +134,7 @@ class StoredLeases final : public raft::DurableStateMachine {
     return records;
   }
   raft::Index durable_index() const override { return applied_; }
+  bool has_prior_state() const override { return false; }
   void request_durable(raft::Index) override {}
 
   Leases leases;

@@ -4,7 +4,7 @@
 #include <cmath>
 #include <sstream>
 
-#include "test_cluster/counter.hpp"
+#include "tests/simulation/test_cluster/counter.hpp"
 
 namespace cluster_test::failures {
 
@@ -26,8 +26,13 @@ TEST_CASE("a wait without a majority names the seed, its goal and each node", "[
   CHECK(cluster.node(cluster.await_leader()).execute("up") == "1");
 }
 
-TEST_CASE("waits end although all nodes are down, and the test may leave them so",
-          "[test-cluster]") {
+TEST_CASE("a test may leave all nodes down", "[test-cluster]") {
+  TestCluster cluster(counter(), 1);
+  cluster.cut_power();
+  CHECK_NOTHROW(cluster.finish());
+}
+
+TEST_CASE("waits end although all nodes are down", "[test-cluster]") {
   TestCluster cluster(counter(), 1);
   cluster.spawn([](Task& task) { task.sleep(raft::Duration::max()); });
   cluster.cut_power();
@@ -35,6 +40,7 @@ TEST_CASE("waits end although all nodes are down, and the test may leave them so
   CHECK_THROWS_AS(cluster.await_agreement(), raft::sim::WaitTimeout);
   CHECK_THROWS_WITH(cluster.await([] { return false; }), Contains("the test's condition"));
   CHECK_THROWS_WITH(cluster.await_tasks(), Contains("the end of task 1 (a client)"));
+  CHECK_THROWS_WITH(cluster.finish(), Contains("has ended before task 1 (a client)"));
 }
 
 TEST_CASE("a call that cannot have its effect throws", "[test-cluster]") {
@@ -138,7 +144,33 @@ TEST_CASE("a violation that only a server has thrown fails the test at its end",
 
 TEST_CASE("a task that the test never lets run fails the test", "[test-cluster]") {
   const auto test = [] { TestCluster(counter(), 1).spawn([](Task&) {}); };
-  CHECK_THROWS_WITH(test(), Contains("a task has never run"));
+  CHECK_THROWS_WITH(test(), Contains("the test has ended before task 1 (a client)"));
+}
+
+// The task's assertions would else be skipped, and the test would pass.
+TEST_CASE("a task that has begun and not ended fails the test", "[test-cluster]") {
+  const auto test = [](bool finishes) {
+    TestCluster cluster(counter(), 1);
+    cluster.spawn([](Task& task) { task.sleep(1h); });
+    cluster.spawn([](Task& task) { task.sleep(1ms); });
+    cluster.spawn({2}, [](Task& task) { task.sleep(1h); });
+    cluster.spawn_at_each_start([](Task& task) { task.sleep(1h); });
+    cluster.run_for(1s);
+    if (finishes) cluster.finish();
+  };
+  CHECK_THROWS_WITH(test(GENERATE(true, false)),
+                    Contains("before task 1 (a client), task 3 on node 2: call await_tasks()"));
+}
+
+TEST_CASE("a broken load fails a test that does not call finish()", "[test-cluster]") {
+  struct Forgetful final : Counter {
+    void load(const std::string&) override {}
+  };
+  const auto test = [] {
+    TestCluster cluster({.machine = [] { return std::make_unique<Forgetful>(); }}, 1);
+    cluster.node({1}).execute("up");
+  };
+  CHECK_THROWS_WITH(test(), Contains("a fresh machine that loads"));
 }
 
 TEST_CASE("machines that differ after the last command fail the test", "[test-cluster]") {
@@ -154,6 +186,49 @@ TEST_CASE("machines that differ after the last command fail the test", "[test-cl
     awaits ? cluster.await_agreement() : cluster.run_for(1s);
   };
   CHECK_THROWS_WITH(test(GENERATE(true, false)), Contains("violates D8"));
+}
+
+namespace {
+
+/// Saves `padding` bytes more than a Counter, and adds all that it saves to `saved`.
+struct Large final : Counter {
+  Large(std::size_t padding_bytes, std::size_t& saved_bytes)
+      : padding(padding_bytes), saved(saved_bytes) {}
+  std::string save() const override {
+    saved += padding;
+    return Counter::save() + std::string(padding, ' ');
+  }
+
+  std::size_t padding;
+  std::size_t& saved;
+};
+
+}  // namespace
+
+TEST_CASE("the bytes that are compared for a command do not grow with a large state",
+          "[test-cluster]") {
+  constexpr std::size_t commands = 512;
+  const std::size_t padding = GENERATE(100'000U, 1'000'000U);
+  std::size_t saved = 0;
+  TestCluster cluster({.machine = [&] { return std::make_unique<Large>(padding, saved); }}, 1,
+                      {.nodes = 1});
+  saved = 0;
+  for (std::size_t count = 0; count < commands; ++count) cluster.node({1}).execute("up");
+  CHECK(saved / commands >= 4096);
+  CHECK(saved / commands <= 8192);
+}
+
+TEST_CASE("large states that differ fail the test", "[test-cluster]") {
+  std::size_t saved = 0;
+  TestCluster cluster({.machine = [&] { return std::make_unique<Large>(1'000'000, saved); }}, 1);
+  cluster.machine<Large>({2}).padding = GENERATE(999'999U, 10U);  // Its interval may differ too.
+  const auto write = [&](int commands) {
+    for (int count = 0; count < commands; ++count) cluster.node({1}).execute("up");
+    cluster.run_for(1s);
+  };
+  SECTION("while it runs") { CHECK_THROWS_WITH(write(128), Contains("has another state")); }
+  SECTION("at its end") { write(3); }
+  CHECK_THROWS_WITH(cluster.finish(), Contains("has another state"));
 }
 
 }  // namespace cluster_test::failures

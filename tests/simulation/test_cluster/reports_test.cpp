@@ -2,7 +2,7 @@
 #include <catch2/catch.hpp>
 #include <sstream>
 
-#include "test_cluster/counter.hpp"
+#include "tests/simulation/test_cluster/counter.hpp"
 
 namespace cluster_test::reports {
 
@@ -23,6 +23,36 @@ TEST_CASE("finish() finds a broken load, although no fault has needed it", "[tes
   cluster.kill({1});
   CHECK_THROWS_WITH(cluster.finish(),
                     Contains("a fresh machine that loads") && Contains("Likely cause: load()"));
+}
+
+// An escaped byte takes four characters, so a line of binary bytes could end before the difference.
+TEST_CASE("a report shows where two binary states differ", "[test-cluster]") {
+  struct Padded final : Counter {
+    std::string save() const override { return std::string(240, '\0') + Counter::save(); }
+    void load(const std::string&) override {}
+  };
+  TestCluster cluster({.machine = [] { return std::make_unique<Padded>(); }}, 1);
+  cluster.node({1}).execute("up");
+  CHECK_THROWS_WITH(cluster.finish(), Contains("the first difference is at byte 240\n  A: ") &&
+                                          Contains("\\x001\"\n  B: ") && Contains("\\x000\"\n"));
+}
+
+TEST_CASE("a report says why it compares a node with itself, and shows where its replies differ",
+          "[test-cluster]") {
+  struct Salted final : Counter {
+    explicit Salted(std::string own) : reply(std::move(own)) {}
+    std::string apply(const raft::AppliedEntry&) override { return reply; }
+    std::string reply;
+  };
+  const std::string padding(GENERATE(0U, 500U), '-');
+  int made = 0;
+  const auto machine = [&] { return std::make_unique<Salted>(padding + std::to_string(++made)); };
+  TestCluster cluster({.machine = machine}, 1, {.nodes = 1});
+  cluster.node({1}).execute("up");
+  cluster.restart({1});
+  CHECK_THROWS_WITH(
+      cluster.await_agreement(),
+      Contains("node 1 after a restart") && Contains(padding.empty() ? "up -> 2\n" : "--2\"\n"));
 }
 
 TEST_CASE("finish() throws a violation that the test has taken for a timeout", "[test-cluster]") {

@@ -5,7 +5,7 @@
 #include <sstream>
 #include <utility>
 
-#include "test_cluster/counter.hpp"
+#include "tests/simulation/test_cluster/counter.hpp"
 
 namespace cluster_test::tasks {
 namespace {
@@ -178,7 +178,7 @@ TEST_CASE("an assertion that catches the end of its task fails once, and says wh
   });
   cluster.isolate({1});
   cluster.run_for(1s);
-  cluster.finish();
+  CHECK_THROWS_WITH(cluster.finish(), Contains("has ended before task 1"));
   REQUIRE(caught.size() == 1);
   CHECK_THAT(caught[0], Contains("make the call first"));
   CHECK(warnings.str() == "seed 1, task 1 (a client): " + caught[0] + '\n');

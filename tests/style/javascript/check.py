@@ -10,7 +10,7 @@ import sys
 import tempfile
 
 HERE = pathlib.Path(__file__).resolve().parent
-KVSERVER = HERE.parents[1] / "kvserver"
+KVSERVER = HERE.parents[2] / "kvserver"
 CHECKS = (["eslint", "--max-warnings=0", "ui", "clients/*.mjs"], ["tsc"])
 
 
@@ -20,8 +20,8 @@ def main() -> int:
         return 77
     with tempfile.TemporaryDirectory() as folder:
         project = pathlib.Path(shutil.copytree(HERE, f"{folder}/project"))
-        for name in ("ui", "clients"):
-            shutil.copytree(KVSERVER / name, project / name)
+        for source in (KVSERVER / "api/ui", KVSERVER / "clients"):
+            shutil.copytree(source, project / source.name)
         subprocess.run(["npm", "ci", "--ignore-scripts", "--no-audit", "--prefer-offline",
                         "--loglevel=error"], cwd=project, check=True)
         return max(subprocess.call([project / "node_modules/.bin" / tool, *words], cwd=project) != 0

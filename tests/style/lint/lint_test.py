@@ -8,7 +8,7 @@ import tempfile
 import unittest
 from pathlib import Path
 
-SOURCE = Path(__file__).resolve().parents[2]
+SOURCE = Path(__file__).resolve().parents[3]
 
 PROJECT = """
 cmake_minimum_required(VERSION 3.25)
@@ -18,7 +18,7 @@ target_compile_definitions(sample PRIVATE ANSWER=42)
 target_precompile_headers(sample PRIVATE <cstddef>)
 set_target_properties(sample PROPERTIES UNITY_BUILD ON)
 """
-EXEMPT = "tests/lint/*\ntests/tidy/*\nkvserver/old.?pp\n"
+EXEMPT = "tests/style/lint/*\ntests/style/tidy/*\nkvserver/old.?pp\n"
 
 
 def half(name):
@@ -29,10 +29,10 @@ class Project(unittest.TestCase):
     def setUp(self):
         self.root = Path(tempfile.mkdtemp(prefix="lint test "))
         self.addCleanup(shutil.rmtree, self.root)
-        for name in (".clang-tidy", ".flake8", "tests/lint/run", "tests/lint/changed",
-                     "tests/tidy/project_files.py"):
+        for name in (".clang-tidy", ".flake8", "tests/style/lint/run", "tests/style/lint/changed",
+                     "tests/style/tidy/project_files.py"):
             self.write(name, (SOURCE / name).read_text())
-        self.write("tests/lint/exempt", EXEMPT + "kvserver/old.sh\n")
+        self.write("tests/style/lint/exempt", EXEMPT + "kvserver/old.sh\n")
         self.write("CMakeLists.txt", PROJECT)
         self.write("kvserver/old.hpp", half("in_old_header") + "using Number = double;\n")
         self.write("kvserver/old.cpp", half("in_old_source"))
@@ -45,7 +45,7 @@ class Project(unittest.TestCase):
         (self.root / name).write_text(text)
 
     def lint(self, exit_code, *files, script="run"):
-        result = subprocess.run(["python3", f"tests/lint/{script}", *files], cwd=self.root,
+        result = subprocess.run(["python3", f"tests/style/lint/{script}", *files], cwd=self.root,
                                 text=True, capture_output=True)
         self.assertEqual(result.returncode, exit_code, result.stdout + result.stderr)
         return result.stdout + result.stderr
@@ -98,8 +98,8 @@ class Lint(Project):
         self.assertIn("NullDereference", self.lint(1, "--analyser"))
 
     def test_an_exempt_path_that_does_not_exist_is_an_error(self):
-        listed = (self.root / "tests/lint/exempt").read_text()
-        self.write("tests/lint/exempt", listed + "kvserver/moved.cpp\ngone/*\n")
+        listed = (self.root / "tests/style/lint/exempt").read_text()
+        self.write("tests/style/lint/exempt", listed + "kvserver/moved.cpp\ngone/*\n")
         self.assertIn("do not exist: kvserver/moved.cpp gone/*\n", self.lint(1, "kvserver/old.sh"))
 
     def test_a_mistyped_name_is_an_error(self):
@@ -116,7 +116,7 @@ class Changed(Project):
         self.write("kvserver/used.hpp", "template <class T> T half(T n) { return n / 2; }\n")
         self.write("kvserver/user.cpp", '#include "used.hpp"\nauto f() { return half(3); }\n')
         self.write("kvserver/clean.sh", "")
-        self.write("tests/compat/releases.py", 'RELEASES = ["earlier", "last"]\n')
+        self.write("tests/release/compat/releases.py", 'RELEASES = ["earlier", "last"]\n')
         self.git("init")
         self.commit()
         self.git("tag", "last")
@@ -148,11 +148,11 @@ class Changed(Project):
         self.expect_findings_in("user.cpp")
 
     def test_a_file_that_is_no_longer_exempt_is_checked(self):
-        self.write("tests/lint/exempt", EXEMPT)
+        self.write("tests/style/lint/exempt", EXEMPT)
         self.expect_findings_in("old.sh")
 
     def test_a_changed_configuration_brings_all_files(self):
-        for name in (".clang-tidy", ".flake8", "tests/lint/run"):
+        for name in (".clang-tidy", ".flake8", "tests/style/lint/run"):
             self.write(name, (SOURCE / name).read_text() + "# Changed.\n")
             self.expect_findings_in("released.sh")
             self.git("checkout", name)

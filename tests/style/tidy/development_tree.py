@@ -8,7 +8,8 @@ from pathlib import Path
 
 from project_files import ROOT, project_files
 
-FOLDERS = ("libraft/src", "libraft/raft-sim", "kvserver", "tests/core", "tests/replica")
+FOLDERS = ("libraft/src", "libraft/sim", "tests/simulation/raft-sim", "kvserver",
+           "tests/libraft/core", "tests/libraft/replica")
 
 
 def main() -> int:

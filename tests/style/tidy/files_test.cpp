@@ -6,7 +6,7 @@
 #include <regex>
 #include <set>
 
-#include "tidy/source_tree.hpp"
+#include "tests/style/tidy/source_tree.hpp"
 
 namespace tidy {
 
@@ -35,14 +35,14 @@ std::set<fs::path> listed_sources() {
   return sources;
 }
 
-// The folders that a reader opens: each layer, each kind of test, and those above them.
+// The folders that a reader opens: each layer, each group of tests, and those above them.
 std::set<fs::path> folders_to_explain() {
   std::set<fs::path> folders;
   for (const fs::path& file : files_below("")) {
     const auto depth = std::distance(file.begin(), file.end()) - 1;
     const bool is_layer = is_below(file, "libraft/src") && depth == 3;
     const bool is_part = is_below(file, "libraft") && depth == 2;
-    const bool is_test = is_below(file, "tests") && depth <= 2;
+    const bool is_test = is_below(file, "tests") && depth <= 3;
     const bool is_other = depth == 1;
     if (is_layer || is_part || is_test || is_other) folders.insert(file.parent_path());
   }
@@ -68,7 +68,7 @@ bool has_anchor(const fs::path& document, const std::string& wanted) {
 // Were the walk to find nothing, every other test here would pass.
 TEST_CASE("the walk finds the sources and leaves out what is built", "[tidy][files]") {
   const auto files = files_below("");
-  CHECK(std::count(files.begin(), files.end(), "tests/tidy/source_tree.cpp") == 1);
+  CHECK(std::count(files.begin(), files.end(), "tests/style/tidy/source_tree.cpp") == 1);
   CHECK(std::count(files.begin(), files.end(), "libraft/include/libraft/raft.hpp") == 1);
   for (const fs::path& file : files) {
     CHECK_FALSE(is_below(file, "build"));
@@ -85,6 +85,9 @@ TEST_CASE("every source file is built", "[tidy][files]") {
 
 TEST_CASE("every folder says in a README what lives there", "[tidy][files]") {
   for (const fs::path& folder : folders_to_explain()) {
+    // A folder within a group of tests may have a section of the group's README instead.
+    const bool is_in_group = folder.parent_path().parent_path() == "tests";
+    if (is_in_group && has_anchor(folder.parent_path() / "README.md", folder.filename())) continue;
     if (!fs::exists(root() / folder / "README.md")) {
       FAIL_CHECK(folder.native() << " has no README.md");
     }

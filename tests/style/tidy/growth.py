@@ -14,14 +14,14 @@ FIELDS_MAX = 40  # A class or struct has at most this many non-static data membe
 LINES_MAX = 113  # A function has at most this many lines, from signature to last brace.
 FILES_MAX = 50  # A folder has at most this many files, without those of its subfolders.
 
-PRODUCT = ("libraft", "kvserver")
+PRODUCT = ("libraft", "kvserver", "tests/simulation/raft-sim")
 
 Sizes = list[tuple[int, str]]  # Each size has a sentence that says what has that size.
 
 
 def sizes_below(root: Path) -> tuple[Sizes, Sizes, Sizes]:
     """Returns the sizes of the product's classes, functions and folders."""
-    files = [file for file in project_files(root) if file.parts[0] in PRODUCT]
+    files = [file for file in project_files(root) if any(map(file.is_relative_to, PRODUCT))]
     classes: Sizes = []
     functions: Sizes = []
     for file in files:
@@ -50,7 +50,7 @@ def main() -> int:
             print(f"{name} is {limit}", *(f"  {text}" for _, text in sizes[:largest]), sep="\n")
             continue
         for text in (text for size, text in sizes if size > limit):
-            print(f"{text}, but {name} in tests/tidy/growth.py is {limit}")
+            print(f"{text}, but {name} in tests/style/tidy/growth.py is {limit}")
             status = 1
     return status
 

@@ -1,4 +1,4 @@
-#include "tidy/layer_rules.hpp"
+#include "tests/style/tidy/layer_rules.hpp"
 
 #include <algorithm>
 #include <array>
@@ -13,27 +13,41 @@ namespace {
 
 using Names = std::set<std::string, std::less<>>;
 
-// Each layer with those whose headers it may use besides its own. docs/internals/architecture.md
-// draws it.
-const std::map<std::string, Names, std::less<>>& layers() {
-  static const std::map<std::string, Names, std::less<>> table = {
+using Layers = std::map<std::string, Names, std::less<>>;
+
+// Each folder of libraft with those whose headers it may use besides its own. A subfolder without a
+// row belongs to its parent. docs/internals/architecture.md draws it.
+const Layers& layers() {
+  static const Layers table = {
       {"util", {}},
       {"protocol", {"util"}},
       {"core", {"util", "protocol"}},
-      {"wire", {"util", "protocol"}},
       {"storage", {"util", "protocol"}},
-      {"legacy", {"util", "protocol", "storage"}},
+      {"storage/rocks", {"util", "protocol", "storage"}},
+      {"map", {"util"}},
+      {"map/rocks", {"util", "storage", "storage/rocks", "map"}},
+      {"legacy", {"util", "protocol", "storage", "storage/rocks"}},
+      {"transport", {"util", "protocol"}},
+      {"transport/tcp", {"util", "protocol", "transport"}},
       {"replica", {"util", "protocol", "core", "storage"}},
-      {"net", {"util", "protocol", "wire"}},
       {"server", {"util"}},
-      {"control", {"util", "storage"}},
+      {"node/control", {"util", "storage"}},
       {"node",
-       {"util", "protocol", "core", "wire", "storage", "legacy", "replica", "server", "net",
-        "control"}},
-      {"sandbox", {"util", "core"}},
-      {"sim", {"util", "protocol", "core", "wire", "storage", "replica", "server", "sandbox"}},
+       {"util", "protocol", "core", "storage", "storage/rocks", "legacy", "transport",
+        "transport/tcp", "replica", "server", "node/control"}},
+      {"sim/sandbox", {"util", "core"}},
+      {"sim",
+       {"util", "protocol", "core", "storage", "transport", "replica", "server", "sim/sandbox"}},
   };
   return table;
+}
+
+// The innermost folder around `path` that has a row in `table`, or "" if there is none.
+std::string layer_in(const Layers& table, const fs::path& path) {
+  fs::path folder = path.parent_path();
+  while (folder.has_relative_path() && !table.contains(folder.native()))
+    folder = folder.parent_path();
+  return folder.relative_path().native();
 }
 
 bool starts_with_any(std::string_view text, std::initializer_list<std::string_view> starts) {
@@ -55,14 +69,14 @@ bool is_nondeterministic(std::string_view header) {
 
 // The layers that the simulator runs as they are: no threads, no clock, no chance.
 bool is_simulated(std::string_view layer) {
-  static const Names names = {"protocol", "core", "wire", "replica", "sim"};
+  static const Names names = {"protocol", "core", "transport", "replica", "sim"};
   return names.contains(layer);
 }
 
 // "core" for libraft/src/core/log.cpp, "" for what is not of a layer.
 std::string layer_of(const fs::path& file) {
-  if (!is_below(file, "libraft/src")) return {};
-  return std::next(file.begin(), 2)->string();
+  return layer_in(
+      layers(), file.lexically_relative(is_below(file, "libraft/sim") ? "libraft" : "libraft/src"));
 }
 
 std::optional<std::string> why_not_public(const fs::path& file, std::string_view header) {
@@ -80,36 +94,41 @@ std::optional<std::string> why_not_public(const fs::path& file, std::string_view
   return {};
 }
 
-// The same for kvserver's folders. Its top, app and main, may use all of them.
-const std::map<std::string, Names, std::less<>>& server_layers() {
-  static const std::map<std::string, Names, std::less<>> table = {
-      {"kv", {}},
-      {"cache", {"kv"}},
+// The same for kvserver's folders. Its main.cpp may use all of them.
+const Layers& server_layers() {
+  static const Layers table = {
+      {"store", {}},
+      {"cache", {"store"}},
       {"http", {}},
       {"input", {}},
-      {"api", {"kv", "cache", "http", "input"}},
-      {"ui", {"api"}},
+      {"api", {"store", "cache", "http", "input"}},
+      {"api/ui", {"api"}},
       {"legacy", {}},
+      {"config", {"store", "input", "api"}},
+      {"daemon", {"store", "cache", "http", "input", "api", "legacy", "config"}},
+      {"commands", {"store", "http", "input", "api", "legacy", "config", "daemon"}},
+      {"clients", {}},
       {"kvctl", {"input", "clients"}},
-      {"process", {"kv", "cache", "http", "input", "api", "legacy"}},
   };
   return table;
 }
 
 std::optional<std::string> why_not_server_layer(const fs::path& file, const fs::path& header) {
-  const std::string layer = std::next(file.begin())->string();
-  const auto rules = server_layers().find(layer);
-  if (rules == server_layers().end()) return {};
+  if (file.parent_path() == "kvserver") return {};
+  const std::string layer = layer_in(server_layers(), file.lexically_relative("kvserver"));
+  if (layer.empty()) return file.parent_path().native() + " is not a known layer";
   if (is_below(header, "kvserver")) {
-    const std::string other = std::next(header.begin())->string();
-    if (other != layer && !rules->second.contains(other)) return layer + " must not know " + other;
+    const std::string other = layer_in(server_layers(), header.lexically_relative("kvserver"));
+    if (other != layer && !server_layers().at(layer).contains(other))
+      return layer + " must not know " + header.parent_path().native();
   }
   const std::string name = header.string();
   const bool is_socket = name == "boost/asio.hpp" ||
                          starts_with_any(name, {"boost/asio/ip", "boost/asio/ssl", "sys/socket"});
-  if (is_socket && layer != "http" && layer != "process") return layer + " knows no sockets";
-  if (layer == "kv" && name.starts_with("boost/asio")) return "kv knows no Asio";
-  if ((layer == "kv" || layer == "cache") && starts_with_any(name, {"boost/beast", "boost/json"})) {
+  if (is_socket && layer != "http" && layer != "daemon") return layer + " knows no sockets";
+  if (layer == "store" && name.starts_with("boost/asio")) return "store knows no Asio";
+  if ((layer == "store" || layer == "cache") &&
+      starts_with_any(name, {"boost/beast", "boost/json"})) {
     return layer + " knows no protocol";
   }
   return {};
@@ -118,14 +137,16 @@ std::optional<std::string> why_not_server_layer(const fs::path& file, const fs::
 std::optional<std::string> why_not_server(const fs::path& file, std::string_view header) {
   if (auto reason = why_not_server_layer(file, header)) return reason;
   // A header would pass it on to the other layers.
-  const bool may_know_versions = is_below(file, "kvserver/kv") && file.extension() == ".cpp";
-  if (header == "kvserver/kv/features.hpp" && !may_know_versions) {
-    return "only the sources in kv tell old cluster versions apart";
+  const bool may_know_versions = is_below(file, "kvserver/store") && file.extension() == ".cpp";
+  if (header == "kvserver/store/features.hpp" && !may_know_versions) {
+    return "only the sources in store tell old cluster versions apart";
   }
-  if (layers().contains(header.substr(0, header.find('/')))) {
+  if (!layer_in(layers(), header).empty()) {
     return "kvserver uses the public headers of libraft only";
   }
-  if (header.starts_with("libraft/src")) return "kvserver uses the public headers of libraft only";
+  if (starts_with_any(header, {"libraft/src", "libraft/sim/", "libraft/detail"})) {
+    return "kvserver uses the public headers of libraft only";
+  }
   if (header.starts_with("rocksdb/")) return "kvserver knows RocksDB as a map on disk only";
   if (header.starts_with("boost/beast") && file.extension() == ".hpp") {
     return "Beast takes seconds to compile: include it in a .cpp file";
@@ -133,37 +154,31 @@ std::optional<std::string> why_not_server(const fs::path& file, std::string_view
   return {};
 }
 
-bool names_rocksdb(const fs::path& file) {
-  static const Names stems = {"disk_map",       "map_database",   "rocks_common", "rocks_engine",
-                              "rocks_iterator", "rocks_splitter", "summary",      "wal_files"};
-  return stems.contains(file.stem().native());
+bool may_know_rocksdb(std::string_view layer) { return layer.ends_with("/rocks"); }
+
+// Whether the header is one of RocksDB's, or includes one.
+bool brings_rocksdb(std::string_view header) {
+  if (!may_know_rocksdb(layer_in(layers(), header))) return header.starts_with("rocksdb/");
+  return std::ranges::any_of(lines_of(fs::path("libraft/src") / header), [](const Line& line) {
+    const auto inner = included(line.text);
+    return inner && brings_rocksdb(*inner);
+  });
 }
 
-// The parts of storage that are for real disks and threads; the rest is logic.
-bool is_real_storage(std::string_view header) {
-  return starts_with_any(
-      header, {"storage/storage_thread", "storage/rocks_engine", "storage/posix_files",
-               "storage/directory_lock", "storage/map_database", "storage/rocks_common"});
-}
+std::optional<std::string> why_not_layer(const fs::path& file, std::string_view header) {
+  const std::string layer = layer_of(file);
+  if (layer.empty()) return file.parent_path().native() + " is not a known layer";
 
-std::optional<std::string> why_not_layer(const std::string& layer, const fs::path& file,
-                                         std::string_view header) {
-  const auto rules = layers().find(layer);
-  if (rules == layers().end()) return "libraft/src/" + layer + " is not a known layer";
-
-  const std::string_view first = header.substr(0, header.find('/'));
-  if (first != header && first != layer && layers().contains(first) &&
-      !rules->second.contains(first)) {
-    return layer + " must not know " + std::string(first);
+  const std::string other = layer_in(layers(), header);
+  if (!other.empty() && other != layer && !layers().at(layer).contains(other)) {
+    return layer + " must not know " + other;
   }
-  if (header.starts_with("boost/asio") && layer != "net" && layer != "node") {
-    return "only net and node know Asio";
+  if (header.starts_with("boost/asio") && layer != "transport/tcp" && layer != "node") {
+    return "only transport/tcp and node know Asio";
   }
   if (header.starts_with("boost/beast")) return "libraft knows no HTTP";
-  const bool brings_rocksdb = header.starts_with("rocksdb/") ||
-                              header == "storage/map_database.hpp" ||
-                              header == "storage/rocks_common.hpp";
-  if (brings_rocksdb && !names_rocksdb(file)) return "only the databases of storage name RocksDB";
+  if (!may_know_rocksdb(layer) && brings_rocksdb(header))
+    return "only the folders rocks know RocksDB";
   if (header.starts_with("openssl/") && file.filename() != "tls.cpp") {
     return "only tls.cpp names OpenSSL";
   }
@@ -174,7 +189,6 @@ std::optional<std::string> why_not_layer(const std::string& layer, const fs::pat
   if (!is_simulated(layer)) return {};
   if (is_threads(header) || header == "util/mutex.hpp") return layer + " has no threads";
   if (is_nondeterministic(header)) return layer + " must give the same results everywhere";
-  if (is_real_storage(header)) return layer + " knows storage's logic, not its disk";
   return {};
 }
 
@@ -192,9 +206,8 @@ std::optional<std::string> why_not_include(const fs::path& file, const std::stri
   if (is_below(file, "libraft/include")) return why_not_public(file, header);
   if (is_below(file, "kvserver/clients")) return {};  // Users' code, no part of the server.
   if (is_below(file, "kvserver")) return why_not_server(file, header);
-  if (const std::string layer = layer_of(file); !layer.empty()) {
-    return why_not_layer(layer, file, header);
-  }
+  if (is_below(file, "libraft/src") || is_below(file, "libraft/sim"))
+    return why_not_layer(file, header);
   return {};
 }
 

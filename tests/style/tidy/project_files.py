@@ -6,7 +6,7 @@ It reads the disk and not git, so it finds uncommitted files, and works in any c
 import sys
 from pathlib import Path
 
-ROOT = Path(__file__).resolve().parents[2]
+ROOT = Path(__file__).resolve().parents[3]
 # All other names at the top belong to the user.
 TOP = (".ci", ".clang-format", ".clang-tidy", ".flake8", ".gitignore", "CMakeLists.txt",
        "README.md", "docs", "kvserver", "libraft", "tests")

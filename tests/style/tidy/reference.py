@@ -5,7 +5,7 @@ import sys
 from collections.abc import Iterator
 from pathlib import Path
 
-ROOT = Path(__file__).resolve().parents[2]
+ROOT = Path(__file__).resolve().parents[3]
 HEADERS = ROOT / "libraft/include/libraft"
 # The page lists the calls of these headers, and only names the others.
 LISTED = ("server", "node", "options", "offline", "file_snapshot", "session_pool", "sim",
@@ -37,7 +37,8 @@ def calls_of(header: str) -> Iterator[tuple[Call, str]]:
 
 def main() -> int:
     page = (ROOT / "docs/library/reference.md").read_text()
-    codes = re.findall(r"^  (\w+)(?: = 1)?, +///<", (HEADERS / "error.hpp").read_text(), re.M)
+    errc = (HEADERS / "error.hpp").read_text().split("enum class Errc")[1].split("};")[0]
+    codes = re.findall(r"^  (\w+)(?: = 1)?, +///<", errc, re.M)
     declared = [found for header in LISTED for found in calls_of(header)]
     if len(declared) < 60 or len(codes) < 20:
         sys.exit("the headers were not understood")

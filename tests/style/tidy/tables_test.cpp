@@ -5,7 +5,7 @@
 #include <regex>
 #include <set>
 
-#include "tidy/source_tree.hpp"
+#include "tests/style/tidy/source_tree.hpp"
 
 namespace tidy {
 
@@ -48,24 +48,26 @@ void expect_rows(const fs::path& page, const char* row, const Rows& in_code) {
 
 TEST_CASE("the manual lists every flag with its default", "[tidy][tables]") {
   expect_rows("docs/server/configuration.md", R"(\n\| `--([a-z-]+)` \| (?:`([^`]*)` )?\|)",
-              matches_in(text_of("kvserver/process/options.cpp"),
+              matches_in(text_of("kvserver/config/options.cpp"),
                          R"re(\n    \{"([a-z-]+)(?:,\w)?",\s+"([^"]*)",)re"));
 }
 
 TEST_CASE("the manual lists every exit code", "[tidy][tables]") {
-  expect_rows("docs/server/configuration.md", R"(\n\| (\d+) \|)",
-              matches_in(text_of("kvserver/process/exit_code.hpp"), R"(int \w+ = (\d+);)"));
+  expect_rows("docs/server/troubleshooting.md", R"(\n\| (\d+) \|)",
+              matches_in(text_of("kvserver/config/exit_code.hpp"), R"(int \w+ = (\d+);)"));
 }
 
 TEST_CASE("the manual lists every metric", "[tidy][tables]") {
-  expect_rows("docs/server/monitoring.md", R"(\n\| `((?:kv|raft|process)_\w+)` \|)",
-              matches_in(sources_below("kvserver/api") + text_of("libraft/src/control/metrics.cpp"),
-                         R"re("((?:kv|raft|process)_\w+)",\s+")re"));
+  expect_rows(
+      "docs/server/monitoring.md", R"(\n\| `((?:kv|raft|process)_\w+)` \|)",
+      matches_in(sources_below("kvserver/api") + text_of("libraft/src/node/control/metrics.cpp"),
+                 R"re("((?:kv|raft|process)_\w+)",\s+")re"));
 }
 
 TEST_CASE("the manual explains every invariant", "[tidy][tables]") {
   expect_rows("docs/internals/invariants.md", R"(\n\| ([A-Z]\d+) \|)",
-              matches_in(sources_below("libraft/src") + sources_below("libraft/raft-sim"),
+              matches_in(sources_below("libraft/src") + sources_below("libraft/sim") +
+                             sources_below("tests/simulation/raft-sim"),
                          R"re("([A-Z]\d+)[":])re"));
 }
 
@@ -83,11 +85,11 @@ TEST_CASE("the tests that the guarantees cite exist", "[tidy][tables]") {
       tests.insert(joined.substr(begin, joined.find('"', begin) - begin));
     }
   }
-  const Rows cited = matches_in(text_of("tests/promises/evidence.md"), R"re("([^"]+)")re");
+  const Rows cited = matches_in(text_of("tests/kvserver/promises/evidence.md"), R"re("([^"]+)")re");
   REQUIRE_FALSE(cited.empty());
   for (const std::string& name : cited) {
     if (!tests.contains(name))
-      FAIL_CHECK("tests/promises/evidence.md cites no existing test: " << name);
+      FAIL_CHECK("tests/kvserver/promises/evidence.md cites no existing test: " << name);
   }
 }
 

@@ -3,8 +3,8 @@
 #include <regex>
 #include <set>
 
-#include "support/skip.hpp"
-#include "tidy/source_tree.hpp"
+#include "tests/style/tidy/source_tree.hpp"
+#include "tests/support/skip.hpp"
 
 namespace tidy {
 
@@ -41,7 +41,8 @@ std::set<std::string> complained_about(const std::string& complaints) {
 // The words are put together here so that this file does not find itself.
 TEST_CASE("no work is left open in a comment", "[tidy][text]") {
   auto files = files_below("");
-  std::erase_if(files, [](const fs::path& file) { return is_below(file, "tests/fuzz/corpus"); });
+  std::erase_if(
+      files, [](const fs::path& file) { return is_below(file, "tests/simulation/fuzz/corpus"); });
   files = with_extension(files, {".cpp", ".hpp", ".md", ".txt", ".cmake", ".sh", ""});
   expect_nowhere(files,
                  {"TO"
@@ -57,10 +58,10 @@ TEST_CASE("no work is left open in a comment", "[tidy][text]") {
 
 // A test that sleeps is slow where it passes and fails where the machine is busy. Only the tests
 // with real processes have to wait for real time.
-TEST_CASE("no test sleeps outside tests/system and tests/bench", "[tidy][text]") {
+TEST_CASE("no test sleeps outside tests/kvserver/system and tests/bench", "[tidy][text]") {
   auto files = with_extension(files_below("tests"), {".cpp", ".hpp"});
   std::erase_if(files, [](const fs::path& file) {
-    return is_below(file, "tests/system") || is_below(file, "tests/bench") ||
+    return is_below(file, "tests/kvserver/system") || is_below(file, "tests/bench") ||
            file == "tests/support/wait_until.hpp";
   });
   expect_nowhere(files,

@@ -1,1 +1,1 @@
-"""Starts servers on loopback for the Python tests and benchmarks. README.md lists the modules."""
+"""Starts servers on loopback for the Python tests and benchmarks. ../README.md shows its use."""

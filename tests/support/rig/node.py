@@ -105,7 +105,7 @@ class Node(Process):
 
     @contextlib.contextmanager
     def disk(self, trouble):
-        """`trouble` is a switch of tests/system/slow_sync_shim.cpp, such as slow or full."""
+        """`trouble` is a switch of tests/kvserver/system/slow_sync_shim.cpp, such as slow."""
         (self.switches / trouble).touch()
         try:
             yield

@@ -9,7 +9,7 @@
 #include <iostream>
 #include <libraft/ordered_map.hpp>
 
-#include "../../support/wait_until.hpp"
+#include "../../../support/wait_until.hpp"
 #include "host.hpp"
 
 namespace {
@@ -38,8 +38,7 @@ void write_until_log_shrinks(raft::Server& server, const std::atomic<bool>& stal
 // A map stops its writes when 60 files wait for a compaction.
 void flush_map_often(raft::DurableMap& map) {
   for (raft::Index index{1}; index.value <= 70; index = index.next()) {
-    map.select("key");
-    map.put("value");
+    map.put("key", "value").value();
     map.commit(index, {}).value();
     map.request_durable(index);
     test_support::wait_until([&] { return map.durable_index() == index; });

@@ -1,13 +1,13 @@
-"""Reads the .mutant files and killers.txt. README.md of tests/mutants has their format."""
+"""Reads the .mutant files and killers.txt. ../README.md has their format."""
 import re
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import NamedTuple
 
-ROOT = Path(__file__).resolve().parents[3]
+ROOT = Path(__file__).resolve().parents[4]
 SOURCES = ROOT / "libraft/src"
-SCRIPTS = ROOT / "tests/sim/seeds"
+SCRIPTS = ROOT / "tests/simulation/sim/seeds"
 EXPLORER = "raft-explore"
 RUN_SETTINGS = ("nodes", "operations", "faults", "run")
 
@@ -142,7 +142,8 @@ def save_killers(file: Path, killers: Mapping[str, Kill]) -> None:
     """Replaces the file in one step, so that an interruption cannot truncate it."""
     new = file.with_suffix(".new")
     new.write_text("# The first seed that kills each mutant, and what noticed it.\n"
-                   "# Written by tests/mutants/run update; README.md says when.\n" + "".join(
+                   "# Written by tests/simulation/mutants/run update; README.md says when.\n"
+                   + "".join(
                        f"{name} {kill.seed} {kill.by.invariant} {kill.by.what}\n"
                        for name, kill in sorted(killers.items())))
     new.replace(file)

@@ -6,6 +6,13 @@
 #include "maintenance/maintenance.hpp"
 
 namespace raft::sim::maintenance {
+namespace {
+
+Founding list_with_stranger(const Outsider& node) {
+  return bootstrap_with({{node.id.value, node.address}, {99, address_of(NodeId{99})}});
+}
+
+}  // namespace
 
 void Fleet::delete_everywhere(Lineage& lineage) {
   lineage.has_ended = true;
@@ -78,11 +85,27 @@ bool Fleet::carry_out(Directory& directory, GroupId group, bool is_final) {
     return !is_listed && !is_final;
   }
   if (is_listed) directory.violated(group, "O6", "still lists it after it has ended it");
-  if (!is_final) return true;
+  if (!is_final) {
+    check_no_bootstrap(directory, group);
+    return true;
+  }
   if (had_replica && !is_calm()) note(world_, node.id, "a group is deleted during a fault");
   directory.deleted.insert(group);
   check_refusal(directory, group);
   return true;
+}
+
+/// Checks that an erased group is not bootstrapped again, alone or with a list (O6).
+void Fleet::check_no_bootstrap(Directory& directory, GroupId group) {
+  Outsider& node = directory.node;
+  if (!node.is_up() || !storage::is_erased(node.disk.engine(), group)) return;
+  GroupOptions options = options_;
+  options.group = group;
+  options.founding = one_of<Founding>(random_, {bootstrap_alone(), list_with_stranger(node)});
+  const Result<void> started = node.start_group(options);
+  if (started || started.code() != Errc::conflict) {
+    directory.violated(group, "O6", "bootstraps it again after the erasure");
+  }
 }
 
 /// Checks that a deleted group starts in no way, also after an erasure (O6).
@@ -92,14 +115,12 @@ void Fleet::check_refusal(Directory& directory, GroupId group) {
   if (chance(random_, 30) && !node.erase(group)) {
     directory.violated(group, "O6", "cannot erase it after its deletion");
   }
-  GroupOptions options = options_;
+  TunedOptions options = options_;
   options.group = group;
   const NodeId other = one_of(random_, ids());
-  Founding with_list;
-  with_list.initial_members = {{node.id, node.address}, {NodeId{99}, address_of(NodeId{99})}};
   options.founding = one_of<Founding>(random_, {{},
                                                 bootstrap_alone(),
-                                                with_list,
+                                                list_with_stranger(node),
                                                 join_through({this->directory(other).node.address}),
                                                 wait_to_be_added()});
   const Result<void> started = node.start_group(options);

@@ -149,7 +149,7 @@ void Fleet::start_group(Directory& directory, Lineage& lineage, const Founding& 
 void Fleet::start_group(Directory& directory, GroupId group) {
   Directory::Replica& own = directory.replicas.at(group);
   own.applied = 0;
-  GroupOptions options = options_;
+  TunedOptions options = options_;
   options.group = group;
   options.founding = own.founding;
   if (directory.node.id == eager_) options.timing.election_timeout = eager_timeout_;

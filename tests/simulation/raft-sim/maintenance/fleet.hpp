@@ -149,11 +149,12 @@ class Fleet {
   Duration draw_pace();
   void follow_orders(Directory& directory);
   bool carry_out(Directory& directory, GroupId group, bool is_final);
+  void check_no_bootstrap(Directory& directory, GroupId group);
   void check_refusal(Directory& directory, GroupId group);
 
   World& world_;
   core::Random& random_;
-  GroupOptions options_;
+  TunedOptions options_;
   std::map<NodeId, Host> hosts_;
   NodeId eager_;
   Duration eager_timeout_ = 6 * options_.timing.heartbeat;

@@ -17,8 +17,8 @@ void run_some(World& world);
 /// (invariant V37), and that changes which leave a healthy majority are accepted (V38).
 void change_members(Cluster& cluster, core::Random& random);
 
-/// Which nodes a program waits for between the erasure of a group and the reuse of its id. All but
-/// the first are mistakes, which the tests plant.
+/// Which nodes a program waits for after the erasure of a group. With all but the first it also
+/// uses the id again, by a way round libraft's refusal. These are mistakes, which the tests plant.
 enum class Barrier : std::uint8_t { all_nodes, running_nodes, none };
 
 /// Adds hosts to an empty world, and then replaces their disks, and moves and deletes groups.

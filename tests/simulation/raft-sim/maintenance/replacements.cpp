@@ -83,7 +83,9 @@ class Replacer {
         Directory& own = fleet_.directory(id);
         // A program creates the new group once it has dropped the old one.
         if (own.has_obeyed() && !own.replicas.contains(group)) {
-          fleet_.start_group(own, *shard.lineage, founding);
+          // Only a careless program reuses an id. It waits where its bootstrap would be refused.
+          const bool is_erased = storage::is_erased(own.node.disk.engine(), group);
+          fleet_.start_group(own, *shard.lineage, is_erased ? wait_to_be_added() : founding);
         }
         // The bootstrap may fail while a host runs an old data directory. A failed group does not
         // retry by itself. So once the faults are over, restart each host on which it has failed.
@@ -169,8 +171,7 @@ class Replacer {
   }
 
   /// Ends the shard's group during faults, and creates another in its place. Usually the program
-  /// deletes the group and takes a new id. It may instead erase it and use the id again, but only
-  /// if it can wait for every directory that has the group.
+  /// deletes the group, and sometimes it only erases it. Only a careless one uses the id again.
   void recreate(Shard& shard) {
     const std::vector<NodeId> hosts = some_hosts();
     if (shard.group() == GroupId{} || hosts.size() < 3) return;
@@ -183,10 +184,10 @@ class Replacer {
       fleet_.delete_everywhere(old);
       return bootstrap(shard, GroupId{lineages_.size()}, hosts);
     }
-    note(world_, {}, "a group's id is used again");
+    note(world_, {}, "a group is erased everywhere");
     fleet_.erase_everywhere(old, barrier_ == Barrier::running_nodes);
     if (barrier_ != Barrier::none) await_orders();
-    bootstrap(shard, old.group, hosts);
+    bootstrap(shard, is_careless ? old.group : GroupId{lineages_.size()}, hosts);
   }
 
   void strike_some(const Lineage& lineage) {

@@ -16,10 +16,9 @@ using Answer = Inquiries::Answer;
 /// to that member times out.
 void is_missed(Stage& stage, NodeId absent) {
   stage.eventually("A7", stage.patience(), [&] {
-    const Status status = stage.status(stage.leader());
-    const auto peer = std::ranges::find(status.peers, absent, &PeerStatus::id);
-    const bool is_so = peer != status.peers.end() && !peer->health &&
-                       peer->since_contact >= stage.timing.election_timeout;
+    const MemberStatus peer = stage.status(stage.leader()).member(absent);
+    const bool is_so = peer.replication && !peer.health &&
+                       peer.replication->since_contact >= stage.timing.election_timeout;
     return is_so ? "" : "the leader reports on a member that is down as if it answered";
   });
   stage.expect(stage.transfer(stage.leader(), absent), Errc::timed_out,
@@ -201,7 +200,9 @@ void catches_up(Stage& stage) {
   stage.its_operator.start(absent);
   std::uint64_t offered = 0;
   const auto is_offered = [&] {
-    for (const PeerStatus& peer : stage.status(leader).peers) offered += peer.snapshot_bytes_total;
+    for (const MemberStatus& peer : stage.status(leader).members) {
+      if (peer.replication) offered += peer.replication->snapshot_bytes_total;
+    }
     return offered > 0;
   };
   const Duration end = world.now() + stage.patience();

@@ -53,20 +53,20 @@ struct RestJudge {
 
   const char* others() const {
     const bool leads = status.role == RoleNow::leader;
-    if (status.peers.size() != (leads ? members.members.size() - 1 : 0)) return "peers";
-    for (const PeerStatus& peer : status.peers) {
-      if (peer.match != status.last_index || peer.receiving_snapshot) return "match";
-      if (peer.since_contact > beat || peer.is_silent) return "since_contact";
-      if (status.is_asleep) continue;
-      if (peer.round_trip <= Duration{0} || peer.round_trip > beat) return "round_trip";
-      if (is_wrong(peer.health)) return "health of a peer";
-    }
-    for (const MemberVersion& member : status.member_versions) {
+    if (status.members.size() != members.members.size()) return "members";
+    for (const MemberStatus& member : status.members) {
       const bool is_own = member.id == node.id;
+      if (member.replication.has_value() != (leads && !is_own)) return "replication";
+      if (const std::optional<Replication>& peer = member.replication) {
+        if (peer->match != status.last_index || peer->receiving_snapshot) return "match";
+        if (peer->since_contact > beat || peer->is_overdue) return "since_contact";
+        const bool is_measured = peer->round_trip > Duration{0} && peer->round_trip <= beat;
+        if (!status.is_asleep && !is_measured) return "round_trip";
+      }
       // A sleeping replica does not ask its peers for their versions.
       if (status.is_asleep && !is_own) continue;
       if (member.newest != status.version || member.accepted != status.version) return "newest";
-      if (member.is_silent) return "is_silent";
+      if (member.state == MemberState::silent) return "state";
       const bool is_known = is_own || leads || options.probe_members;
       if (!status.is_asleep && is_wrong(member.health) == is_known) return "health of a member";
     }
@@ -178,7 +178,7 @@ void sleeps(Stage& stage) {
     });
   };
   const Duration patience =
-      default_deadline + 2 * (stage.timing.snapshot_patience + stage.patience());
+      default_deadline + 2 * (stage.options.tuning.snapshot_patience + stage.patience());
   // Repeat the check if a duplicated or reordered message arrives during it. Such a message may be
   // delayed until half a minute after the faults have stopped, and it legitimately wakes its group.
   const auto stragglers = [&] {

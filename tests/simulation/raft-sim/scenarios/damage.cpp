@@ -19,7 +19,7 @@ using std::chrono::seconds;
 bool heals(Stage& stage) {
   return stage.world.run_until(
       [&] { return is_sound(stage.world, GroupId{}); },
-      100 * stage.timeout + 3 * stage.timing.snapshot_patience + seconds(30));
+      100 * stage.timeout + 3 * stage.options.tuning.snapshot_patience + seconds(30));
 }
 
 void asks_for_comparison(Stage& stage) {

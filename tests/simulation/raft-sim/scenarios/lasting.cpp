@@ -49,9 +49,8 @@ void slows_leader(Stage& stage) {
   bool is_named = false;
   const auto look = [&] {
     if (is_named || world.leader() != leader) return;
-    for (const MemberVersion& member : world.replica(leader)->status().member_versions) {
-      is_named = is_named || (member.id == leader && member.health && member.health->is_slow);
-    }
+    const auto health = world.replica(leader)->status().member(leader).health;
+    is_named = health && health->is_slow;
   };
   while (world.leader() == leader && world.now() < end && !stage.has_failed()) {
     const Stage::Pending write = stage.begin_write(through, {stage.inquiries.fresh_command()});

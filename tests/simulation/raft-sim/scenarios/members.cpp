@@ -154,19 +154,17 @@ void fills_disks(Stage& stage) {
   const NodeId leader = stage.leader();
   // An earlier scenario may have freed a disk only just now.
   stage.eventually("A7", stage.patience(), [&] {
-    const auto is_short = [](const MemberVersion& one) {
+    const auto is_short = [](const MemberStatus& one) {
       return one.health && one.health->is_short;
     };
-    return std::ranges::any_of(stage.status(leader).member_versions, is_short)
+    return std::ranges::any_of(stage.status(leader).members, is_short)
                ? "the leader still reports a short disk"
                : "";
   });
   const auto fill = [&](NodeId id) {
     world.node(id).disk_weather->is_full = true;
     stage.eventually("A7", stage.patience(), [&] {
-      const std::vector<MemberVersion> all = stage.status(leader).member_versions;
-      const std::optional<MemberHealth> health =
-          std::ranges::find(all, id, &MemberVersion::id)->health;
+      const std::optional<MemberHealth> health = stage.status(leader).member(id).health;
       return health && health->is_short ? "" : "the leader does not report a short disk";
     });
   };
@@ -200,7 +198,8 @@ void outgrows_disks(Stage& stage) {
   // Allow extra time if repair is enabled, because a node may be retaining a snapshot to repair a
   // peer. While it does, it will not take a new snapshot just to free disk space.
   const bool may_lend = world.profile().group.integrity.heal;
-  const Duration lent_until = world.now() + (may_lend ? 2 : 0) * stage.timing.snapshot_patience;
+  const Duration lent_until =
+      world.now() + (may_lend ? 2 : 0) * stage.options.tuning.snapshot_patience;
   Duration end = Duration::max();
   for (int written = 0; written < writes && !stage.has_failed();) {
     const Duration from = std::max(world.now(), lent_until);

@@ -49,7 +49,24 @@ bool has_run(Stage& stage, Outsider& node) {
   return is_compacted;
 }
 
-/// Fails each disk operation in turn during a bootstrap, a restart, or the erasure of a group.
+/// Marks the stopped node's group as recover() does, and returns the last index of its log.
+Index mark_recovered(Outsider& node) {
+  storage::SnapshotFiles(node.disk.files(), {})
+      .set_mark(storage::StateMark::recovered, true)
+      .value();
+  return storage::LogStore(node.disk.engine(), {}).recover().value().last;
+}
+
+void check_skip(Stage& stage, Outsider& node, Index last_before) {
+  const auto marks = storage::SnapshotFiles(node.disk.files(), {}).marks();
+  stage.require(node.status().first_index > last_before.next(), "O3",
+                "a recovered node does not skip indexes");
+  stage.require(!marks || !marks->contains(storage::StateMark::recovered), "O3",
+                "a recovered node would skip indexes again");
+}
+
+/// Fails each disk operation in turn during a bootstrap, a restart, the first start after a
+/// recovery, or the erasure of a group.
 void meets_disk_errors(Stage& stage) {
   Outsider node(stage.world, first_id);
   const bool is_durable = stage.chance(50);
@@ -58,9 +75,12 @@ void meets_disk_errors(Stage& stage) {
   if (restarts && !has_run(stage, node)) return;
   const Founding founding{.bootstrap = true, .from_store = is_durable && !restarts};
   const bool erases = restarts && stage.chance(40);
+  const bool recovers = restarts && !erases && stage.chance(50);
+  const Index last_before = recovers ? mark_recovered(node) : Index{};
   const Disk::Backup disk = node.disk.backup();
   const std::optional<HollowStore> store = node.store;
-  for (std::uint64_t before = 0; before < 60 && !stage.has_failed(); ++before) {
+  for (std::uint64_t before = 0; before < (recovers ? 120U : 60U) && !stage.has_failed();
+       ++before) {
     node.disk.restore(disk);
     node.store = store;
     node.disk.faults().fail_operation_after(before, false);
@@ -69,8 +89,12 @@ void meets_disk_errors(Stage& stage) {
     refuses(stage, result, Errc::storage_failed, "a disk that fails");
     node.stop();
     const ClusterId cluster = node.cluster();
-    if (erases && starts(stage, node.erase()) && is_durable) node.store.emplace();
-    starts(stage, node.start(founding));
+    if (erases && starts(stage, node.erase())) {
+      if (is_durable) node.store.emplace();
+      refuses(stage, node.start(founding), Errc::conflict, "a bootstrap of an erased group");
+    }
+    const bool runs = starts(stage, node.start(erases ? wait_to_be_added() : founding));
+    if (runs && recovers) check_skip(stage, node, last_before);
     stage.require(!cluster || node.cluster() == cluster, "O3", "a node changes its cluster");
     node.stop();
   }

@@ -47,6 +47,7 @@ class HollowMachine final : public DurableStateMachine {
   }
   Index durable_index() const override { return store_.applied; }
   void request_durable(Index) override {}
+  bool has_prior_state() const override { return false; }
   Result<void> restore(SnapshotReader& snapshot, Index applied,
                        std::span<const MetaRecord> meta) override {
     if (const Result<Bytes> all = read_all(snapshot); !all) return all.error();

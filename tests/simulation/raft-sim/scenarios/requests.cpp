@@ -43,7 +43,7 @@ Stage::Outcome read(Stage& stage, NodeId node, ReadLevel level) {
 /// Returns how long a comparison of states of this size may take at the run's rate of hashing.
 Duration comparison_time_max(const Stage& stage, std::uint64_t bytes) {
   const milliseconds hashing(bytes * 1000 / stage.options.integrity.compare_bytes_per_second);
-  return stage.patience() + stage.timing.snapshot_patience + hashing;
+  return stage.patience() + stage.options.tuning.snapshot_patience + hashing;
 }
 
 /// Runs a comparison of the replicas' states, with a timeout that suffices for a state of 1 MiB.
@@ -120,12 +120,7 @@ void writes(Stage& stage) {
                     leads.sync_us.count() >= led.sync_us.count() + count &&
                     leads.apply_us.count() >= led.apply_us.count() + count,
                 "A7", "writes are counted wrongly");
-  const std::optional<MemberHealth> health =
-      stage.status(leader)
-          .member_versions
-          .at(static_cast<std::size_t>(stage.members().find(leader) -
-                                       stage.members().members.data()))
-          .health;
+  const std::optional<MemberHealth> health = stage.status(leader).member(leader).health;
   stage.require(health && health->sync_time > Duration{0} && health->apply_delay > Duration{0},
                 "A7", "a leader that has just written knows no pace of its own");
 }

@@ -95,7 +95,7 @@ class Stage {
   Operator& its_operator;
   Inquiries& inquiries;
   core::Random random;
-  const GroupOptions& options;
+  const TunedOptions& options;
   const Timing& timing;
   const Duration timeout;  ///< The election timeout.
 

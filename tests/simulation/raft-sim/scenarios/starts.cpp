@@ -87,7 +87,7 @@ class Site {
     const Result<void> started = computer.node->start(founding);
     if (started) computer.life = {founding, world_.now()};
     // The start may fail only with invalid_argument. That error is expected if the data directory
-    // is empty and the node is told neither to bootstrap nor to join.
+    // is empty and the options name no way to start, or contradict each other.
     require(started || started.code() == Errc::invalid_argument, "O3", computer,
             "does not start: " + (started ? "" : started.error().detail));
     look();
@@ -180,6 +180,8 @@ class Site {
     const Founding& founding = founder.life->founding;
     require(clusters_.insert(cluster).second || founding.cluster, "O4", founder,
             "founds a second cluster with the id of the first");
+    require(founding.join.empty() && (!founding.bootstrap || founding.initial_members.size() < 2),
+            "O3", founder, "founds a cluster although its options name another way to start");
     const Duration now = world_.now();
     for (const Computer& partner : computers) {
       if (partner.id != founder.id && !founder.lists(partner.id)) continue;
@@ -360,8 +362,13 @@ class Installer {
                                 list(first, end),
                                 list(0, std::max(at + 1, founders_))};
     Founding founding = choices[random_.between(0, std::size(choices))];
-    if ((founding.bootstrap || !founding.initial_members.empty()) && chance(50)) {
+    if (!founding.bootstrap && founding.initial_members.empty()) return founding;
+    if (chance(50)) {
       founding.backup = "backup";
+    } else if (chance(30)) {
+      founding.join = joining(computer).join;
+    } else if (chance(30)) {
+      founding.bootstrap = true;
     }
     return founding;
   }

@@ -7,7 +7,7 @@
 #include <string>
 
 #include <libraft/sim.hpp>
-#include "kvserver/kv/store.hpp"
+#include "kvserver/store/store.hpp"
 
 namespace kv::simulated {
 
@@ -156,13 +156,6 @@ inline Bytes some_read(const Store& store, const Draw& draw) {
     answer += item ? item->value + raft::to_string(item->change_index) : "absent";
   }
   return answer;
-}
-
-/// The first version that can execute a command.
-inline std::uint32_t version_needed_by(BytesView command) {
-  std::uint32_t version = 1;
-  while (version < machine_version && !decode_command(command, version)) ++version;
-  return version;
 }
 
 }  // namespace kv::simulated

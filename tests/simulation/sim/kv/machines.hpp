@@ -6,7 +6,7 @@
 #include <utility>
 #include <vector>
 
-#include "sim/kv/checked_store.hpp"
+#include "tests/simulation/sim/kv/checked_store.hpp"
 
 namespace kv::simulated {
 
@@ -38,6 +38,7 @@ class Forwarding : public Interface {
     return has_deadlines_ ? real_.next_deadline() : std::nullopt;
   }
   void on_time(const raft::AppliedEntry& entry) override { checked_.on_time(entry); }
+  raft::KnownCommands known_commands() const override { return real_.known_commands(); }
   void expect(std::span<const BytesView> commands) override { real_.expect(commands); }
   std::unique_ptr<raft::SnapshotReader> capture() override { return real_.capture(); }
   std::unique_ptr<raft::SnapshotReader> capture_for_digest() override {

@@ -6,8 +6,8 @@
 #include <string>
 
 #include <libraft/sim.hpp>
-#include "kvserver/kv/store_choice.hpp"
-#include "sim/kv/machines.hpp"
+#include "kvserver/store/store_choice.hpp"
+#include "tests/simulation/sim/kv/machines.hpp"
 
 namespace kv::simulated {
 
@@ -57,7 +57,6 @@ inline raft::sim::Subject subject(const Setup& setup = {}) {
     subject.fills_disk = true;
   }
   subject.machine_version = setup.version;
-  subject.version_of = version_needed_by;
   subject.command = [version = setup.version](const Draw& draw, std::uint64_t number) {
     return some_command(draw, number, version);
   };
