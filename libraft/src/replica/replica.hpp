@@ -95,6 +95,8 @@ class Replica final : lifecycle::MachineRunner::Listener {
   void stop();
 
   // --- state ---
+  /// The first call comes from the thread that has opened the replica, before it has any peer. That
+  /// call must not reach the transport or the host, which belong to another thread.
   Status status() const;
   GroupId group() const { return context_.options.group; }
   const core::Core& core() const { return core_; }

@@ -133,7 +133,7 @@ void Replica::add_replication(Status& status, Instant now) const {
 /// A leader goes by its last contact with the member, and a follower by its probes.
 bool Replica::is_silent(const MemberStatus& member) const {
   if (member.id == core_.id()) return false;
-  if (!context_.ports.transport.is_connected(member.id)) return true;
+  if (!context_.connected.contains(member.id)) return true;
   if (!member.replication) return versions_.is_silent(member.id);
   // The time since the last contact stands still while a group sleeps. So a member that the leader
   // has given up is silent then, and does not cease to be when the group wakes.

@@ -39,6 +39,17 @@ struct Heard {
 
 }  // namespace
 
+// Would catch a data race: start_group() takes the first status beside the transport's thread.
+TEST_CASE("a status goes by the connections that the replica was told of", "[replica][status]") {
+  HandGroup group(3);
+  const NodeId follower = group.follower();
+  const bool is_connected = GENERATE(false, true);
+  Replica& replica = group.replica(follower);
+  is_connected ? replica.peer_connected(group.leader()) : replica.peer_lost(group.leader());
+  group.node(follower).outbox.is_linked = !is_connected;
+  CHECK((replica.status().member(group.leader()).state == MemberState::silent) == !is_connected);
+}
+
 // P10: thousands of them come from one broken peer. The log must not fill the disk with them, and
 // none may be believed.
 TEST_CASE("messages with absurd terms are counted, and logged now and then",
