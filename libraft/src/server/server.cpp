@@ -180,6 +180,10 @@ Failure Server::Impl::explained(const Error& error) {
     const bool is_vague = error.code == Errc::conflict || error.code == Errc::invalid_argument;
     text = is_vague ? error.detail : text + " (" + error.detail + ")";
   }
+  // These requests would fail in a healthy cluster too.
+  if (error.code == Errc::invalid_argument || error.code == Errc::too_large) {
+    return Failure({error.code, text, error.cause});
+  }
   if (error.code == Errc::version_too_old) {
     if (!error.detail.empty())
       return Failure({error.code, message(error.code) + ("; " + error.detail)});

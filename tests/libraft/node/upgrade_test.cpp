@@ -12,6 +12,7 @@
 #include <libraft/server.hpp>
 #include "tests/libraft/node/durable_words.hpp"
 #include "tests/libraft/node/nodes.hpp"
+#include "tests/support/wait_until.hpp"
 
 namespace upgrade_test {
 
@@ -456,6 +457,30 @@ TEST_CASE("a server names the option that a new command needs", "[node][known]")
                     Contains("needs version 2, but GroupOptions::machine_version of node 1 is 1"));
   CHECK_THROWS_WITH(server.execute("dad"), "the state machine does not know the command \"dad\"");
   CHECK(server.execute("add") == "1 at 1");
+}
+
+TEST_CASE("a mistyped or oversized command is not blamed on the cluster", "[node][known]") {
+  const test::TemporaryFolder folder;
+  raft::ServerOptions options{.id = 1, .data_dir = folder.path() + "/1"};
+  options.node.listen = "127.0.0.1:0";
+  options.group = release(1, test::bootstrap());
+  Number number(1);
+  number.names_commands = true;
+  raft::Server server(options, number);
+  {
+    options.id = 2;
+    options.data_dir = folder.path() + "/2";
+    options.group = release(1, raft::wait_to_be_added());
+    Number copy(1);
+    raft::Server other(options, copy);
+    server.add_member(2, other.address());
+  }
+  test_support::wait_until([&] { return server.status().voters_reached == 1; });
+  const raft::Duration soon = std::chrono::milliseconds(500);
+  CHECK_THROWS_WITH(server.propose("add", soon), Contains("is not connected"));
+  CHECK_THROWS_WITH(server.execute("dad"), "the state machine does not know the command \"dad\"");
+  const std::string large(options.group.limits.command_bytes_max + 1, 'a');
+  CHECK_THROWS_WITH(server.execute(large), Contains("size limit") && !Contains("not connected"));
 }
 
 TEST_CASE("a replica that stops at an unknown command names both causes", "[node][known]") {
