@@ -42,9 +42,10 @@ void LogTimeChecks::life_begins(const Watched& of) {
   Witness& node = nodes_[of.core.id()];
   const Term dated = of.core.hard_state().dated.term;
   node.newest.clear();
-  node.voted_in = {};  // The vote may not have reached the disk.
+  node.ranges.clear();  // A vote may not have reached the disk.
   node.dated_at_start = dated == of.core.log().last().term ? dated : Term{};
   node.ticked_since_step = {};
+  node.date_read_at = of.world.now();
   node.last_time = of.core.log().last_time();
 }
 
@@ -70,10 +71,8 @@ void LogTimeChecks::after_receive(const Watched& of, const Message& message) {
   }
   if (message.term != core.term()) return stepped(of);
   const auto* const request = std::get_if<VoteRequest>(&message.body);
-  if (request != nullptr && core.hard_state().vote == message.from &&
-      std::exchange(node.voted_in, message.term) != message.term) {
-    node.vote = range_of(of, request->last.term);
-  }
+  if (request != nullptr && core.hard_state().vote == message.from)
+    node.ranges.try_emplace(message.term, range_of(of, request->last.term));
   const auto* const reply = std::get_if<VoteReply>(&message.body);
   const core::Candidate* const candidate = core.candidacy();
   const bool is_counted =
@@ -88,6 +87,7 @@ void LogTimeChecks::after_receive(const Watched& of, const Message& message) {
 void LogTimeChecks::heard(const Watched& of, Term term, LogTime time) {
   Witness& node = nodes_[of.core.id()];
   const Reading reading{time, of.core.now(), of.world.now()};
+  node.date_read_before.try_emplace(term, node.date_read_at);
   Reading& newest = node.newest.try_emplace(term, reading).first->second;
   if (time >= newest.time) newest = reading;
   Reading& delayed = node.most_delayed.try_emplace(term, reading).first->second;
@@ -111,7 +111,9 @@ LogTimeChecks::Range LogTimeChecks::range_of(const Watched& of, Term term) const
   }
   // A directory that was rolled back may have a date from before any step.
   const auto steps = std::span(host.wall.steps).subspan(host.is_lost ? 0 : node.steps_stored);
-  Range range{Source::dated, {}, plus(high, forward_since(steps, start.truth))};
+  // A node reads its date only at a tick, so it may store a new term's time with an outdated one.
+  const Duration unseen_since = std::min(start.truth, node.date_read_before.at(term));
+  Range range{Source::dated, {}, plus(high, forward_since(steps, unseen_since))};
   if (node.dated_at_start == term && host.wall.steps.empty() &&
       host.wall.unset_until == Duration{0}) {
     const Duration since = of.core.now() - delayed->second.own;
@@ -124,7 +126,7 @@ void LogTimeChecks::sends(const Watched& of, const Message& message) {
   stepped(of);
   const auto* const reply = std::get_if<VoteReply>(&message.body);
   if (reply == nullptr || !reply->granted) return;
-  const Range& range = nodes_.at(of.core.id()).vote;
+  const Range& range = nodes_.at(of.core.id()).ranges[message.term];
   const auto& [source, time] = reply->estimate;
   const std::string voter = node_name(of.core.id()) + " tells its candidate ";
   if (source > range.source) {
@@ -188,6 +190,7 @@ void LogTimeChecks::ticked(const Watched& of, const replica::Replica& replica) {
   const core::Core& core = of.core;
   const WallClock& wall = of.world.node(core.id()).wall;
   Witness& node = nodes_[core.id()];
+  if (!replica.is_asleep() && !replica.failure()) node.date_read_at = of.world.now();
   if (node.steps_stored == wall.steps.size()) return;
   const bool has_stepped = std::exchange(node.steps_seen, wall.steps.size()) != wall.steps.size();
   if (has_stepped || of.world.now() < wall.unset_until) node.ticked_since_step = {};

@@ -51,12 +51,14 @@ class LogTimeChecks {
   struct Witness {
     std::map<Term, Reading> newest;        ///< In this life.
     std::map<Term, Reading> most_delayed;  ///< In all lives.
+    Duration date_read_at{0};
+    std::map<Term, Duration> date_read_before;  ///< When it first heard the term.
     Term dated_at_start;
     std::size_t steps_seen = 0;
     Duration ticked_since_step{0};
     std::size_t steps_stored = 0;  ///< Steps of its date that the node had time to store.
-    Term voted_in;
-    Range vote;
+    /// By the term of each vote in this life. A reply may leave after the next term's vote.
+    std::map<Term, Range> ranges;
     Term campaign;
     LogTime last_time;  ///< Of its log, when it was last seen without leading.
     std::vector<std::pair<TimeEstimate, Instant>> votes;  ///< Of `campaign`, and when they came.

@@ -598,9 +598,8 @@ void Liveness::meets_deadlines(GroupId group) {
     return !has_failed() && leader && world_.leader(group) == leader &&
            checkers.newest_term() == term;
   };
-  const auto reached = [&] {
-    return world_.node(leader).process->group(group)->observed().applied();
-  };
+  const auto life = [&] { return world_.node(leader).process->group(group); };
+  const auto reached = [&] { return life()->observed().applied(); };
   for (const Duration end = world_.now() + deadlines_within; leads() && world_.now() < end;) {
     const std::optional<LogTime> due = deadline_of(group);
     if (!due) return;
@@ -619,6 +618,8 @@ void Liveness::meets_deadlines(GroupId group) {
     // A late command may have changed the deadline.
     const CommittedEntry& entry = *checkers.log().at(reached());
     if (reached() != logged.next() || !entry.is_noop) continue;
+    // A late request, such as a change that changes nothing, may get an empty entry too.
+    if (life()->requested_noop() >= reached()) continue;
     require(entry.time >= *due, "W3",
             "the entry " + to_string(reached()) + " is logged before a deadline is due");
   }

@@ -261,7 +261,19 @@ void GroupLife::stepped() {
   check_is_frozen();
   // The core of a failed leader keeps its role and gets no answers, which V8 must not count.
   if (replica()->failure()) checkers_.is_receiving(node_.id);
+  follow_log();
   follow_phases();
+}
+
+void GroupLife::follow_log() {
+  const core::Core& core = replica()->core();
+  const EntryId last = core.log().last();
+  if (std::exchange(last_logged_, last) == last || !core.is_leader()) return;
+  if (last.index >= core.log().memory_first() &&
+      std::holds_alternative<Noop>(core.log().entry(last.index)->body) &&
+      replica()->status().pending_proposals > 0) {
+    requested_noop_ = last.index;
+  }
 }
 
 void GroupLife::check_turn_ended() {

@@ -53,6 +53,8 @@ class GroupLife final : private replica::Worker {
   Phases phases() const { return phases_; }
   /// What its disk called committed when it was opened.
   Index committed_at_start() const { return committed_at_start_; }
+  /// The last empty entry that it logged as leader while a write or a change was pending.
+  Index requested_noop() const { return requested_noop_; }
   /// The newest state that a power cut would leave.
   Index restorable() const;
   /// Nothing keeps the replica from leading: it neither stops nor has a fault of its own.
@@ -100,6 +102,7 @@ class GroupLife final : private replica::Worker {
   StateMachine& machine();
   void finish_job(Duration end, util::UniqueFunction<void()> done);
   Result<SnapshotMeta> take_backup(const std::vector<Member>& founders);
+  void follow_log();
   void follow_phases();
   void follow_verdict();
   void follow_failure();
@@ -139,6 +142,8 @@ class GroupLife final : private replica::Worker {
   Phases phases_;
   using Frozen = std::tuple<Term, RoleNow, EntryId, Index, Index, Index>;
   std::optional<Frozen> frozen_;  ///< Its core since it has failed.
+  EntryId last_logged_;
+  Index requested_noop_;
   Index committed_at_start_;
   Index committed_when_empty_;  ///< In the group, when this replica's log was last seen empty.
   Duration chunk_at_{0};        ///< When the last chunk of a snapshot came.

@@ -8,6 +8,8 @@
 #include <string>
 #include <vector>
 
+#include <libraft/bytes.hpp>
+
 #include "maintenance/lasting_faults.hpp"
 #include "scenarios/scenarios.hpp"
 #include "tests/simulation/sim/calm_cluster.hpp"
@@ -86,6 +88,26 @@ TEST_CASE("a copy that an earlier comparison is just confirming is not A7", "[si
   REQUIRE(has_ended(first));
   REQUIRE(stage.status(copy).counters.snapshots_installed == 1);
   yard.play(scenarios::compares);
+  CHECK(yard.violation() == "");
+}
+
+TEST_CASE("the empty entry of a change that changes nothing is not W3", "[sim][liveness]") {
+  Yard yard;
+  World& world = yard.world;
+  const NodeId leader = yard.leader();
+  replica::Proposal sets_alarm;
+  sets_alarm.machine_version = 2;
+  util::Writer out(sets_alarm.command.bytes);
+  out.u8(1);
+  out.bytes("key");
+  out.bytes("value");
+  yard.clients.front().inquiries().propose(leader, sets_alarm, {});
+  world.run_for(50ms);
+  REQUIRE(world.node(leader).process->group({})->observed().last_deadline());
+  world.on_node(leader, 1ms, [&, leader] {
+    world.replica(leader)->change_membership({}, [](const Result<void>& done) { CHECK(done); });
+  });
+  yard.liveness.meets_deadlines();
   CHECK(yard.violation() == "");
 }
 
