@@ -84,6 +84,9 @@ class Run {
 
 Yield Run::play() {
   world_.jobs().are_prompt = true;
+  // A pace is the median of three entries. With rare writes, the set-up's random delays would last.
+  for (int left = drawn_.demand == Demand::rare ? 3 : 0; left > 0; --left)
+    cluster_.liveness.commits();
   world_.trace().event({}, "is degraded", {}, [&] { return drawn_.describe(); });
   // Compacts the logs, so that a node that joins needs a snapshot.
   for (const NodeId id : founders_) operator_.take_snapshot(id);
