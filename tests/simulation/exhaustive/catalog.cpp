@@ -20,6 +20,17 @@ void add_membership(LogFacts& facts, const Membership& membership) {
   core::for_each_outgoing(membership, [&](NodeId id) { facts.outgoing |= 1u << id.value; });
 }
 
+/// Messages that differ only in a reading of the log's clock have one number, so none may carry it.
+Message without_log_time(Message message) {
+  std::visit(
+      [](auto& body) {
+        if constexpr (requires { body.mark.time; }) body.mark.time.reset();
+        if constexpr (requires { body.estimate; }) body.estimate = {};
+      },
+      message.body);
+  return message;
+}
+
 }  // namespace
 
 // Terms never fall below the one on disk; what is on the way to a node that crashes is lost. So an
@@ -179,7 +190,7 @@ MessageNumber Catalog::number_of(const Message& message) {
   const auto [known, fresh] =
       message_numbers_.try_emplace(std::move(bytes), static_cast<MessageNumber>(messages_.size()));
   if (fresh) {
-    messages_.push_back(std::make_unique<const Message>(message));
+    messages_.push_back(std::make_unique<const Message>(without_log_time(message)));
     envelopes_.push_back({static_cast<std::uint8_t>(message.from.value - 1),
                           static_cast<std::uint8_t>(message.to.value - 1),
                           std::holds_alternative<PreVoteRequest>(message.body) ||

@@ -184,6 +184,13 @@ Bytes NodeModel::digest() const {
   digest.add(mirror_.last_session);
   digest.add(mirror_.removed_by);
   digest.add(now_ - mirror_.asking_since.value_or(now_));
+  for (const auto& [term, origin] : mirror_.clocks) {
+    // Only the term of a candidate's last entry counts, and no leader lacks a committed one.
+    if (term < core.log().term_at(core.commit())) continue;
+    digest.add(term);
+    digest.add(now_ - origin);
+  }
+  digest.add(Term{});
   digest.add(std::uint64_t{mirror_.votes.size()});
   for (const auto& [id, granted] : mirror_.votes) {
     digest.add(id);
@@ -279,6 +286,7 @@ void NodeModel::follow_peers() {
     mirror_.inflight.clear();
     return;
   }
+  mirror_.clocks[core_->term()] = leader->clock_at_start - leader->time_at_start.since_founding;
   for (const auto& [peer_id, peer] : leader->peers) {
     mirror_.last_session = std::max(mirror_.last_session, peer.session.value);
     auto& ends = mirror_.inflight[peer_id];

@@ -123,6 +123,9 @@ class NodeModel {
     std::optional<Index> removed_by;      ///< The membership that does not name it any more.
     std::map<NodeId, bool> votes;         ///< Answers to the present campaign.
     std::optional<Instant> asking_since;  ///< For pre-votes.
+    /// When the log's time was 0, by the clock of each term that it has led. A later election may
+    /// continue that clock.
+    std::map<Term, Instant> clocks;
     /// The ends of the appends under way, and when they left.
     std::map<NodeId, std::deque<std::pair<Index, Instant>>> inflight;
   };
