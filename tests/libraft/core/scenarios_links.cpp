@@ -35,7 +35,7 @@ TEST_CASE("a transfer succeeds while commits stand still", "[transfer]") {
   Setup setup = five_voters();
   setup.lease_reads = GENERATE(false, true);
   const bool changes_members = GENERATE(false, true);
-  if (!changes_members) setup.limits = {};  // Group commit holds the last entry back.
+  if (!changes_members) setup.tuning = {};  // Group commit holds the last entry back.
   Cluster cluster(setup);
   stop_commits(cluster);
   REQUIRE((changes_members ? cluster.change(n1, removing({n5})) : cluster.propose(n1, "gathered")));

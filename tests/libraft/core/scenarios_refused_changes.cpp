@@ -175,7 +175,7 @@ TEST_CASE("a healing leader hands over to an outgoing voter", "[membership]") {
 TEST_CASE("a healing leader hands over although an entry waits for the batch before it",
           "[membership]") {
   Setup setup;
-  setup.limits = {};
+  setup.tuning = {};
   Cluster cluster(setup);
   lead(cluster, n1);
   afflict(cluster, n3, compacted);

@@ -140,6 +140,33 @@ TEST_CASE("found 7: who is not named yet does not believe that its id is taken",
   CHECK(node.replica->failure()->code == Errc::id_taken);
 }
 
+// A slow initial member that stops for good while the group may still need it.
+TEST_CASE("an initial member is one until its removal is committed", "[replica][gathering]") {
+  NoWitness witness;
+  HandNode node(NodeId{2}, std::make_unique<VolatileRegister>(witness, MachineTraits{false, 0}));
+  open_replica(node);
+  const MembershipPtr without = founder_and(NodeId{2}, node.instance);
+  const auto with = std::make_shared<Membership>(*without);
+  with->members.push_back({NodeId{3}, {3, 1}, "n3", Role::learner, false, {}});
+  AppendRequest append;
+  append.mark.session = {1};
+  append.mark.commit = Index{GENERATE(1U, 2U)};
+  append.entries = {
+      std::make_shared<const Entry>(Entry{Term{1}, Index{1}, {}, MembershipPtr(with)}),
+      std::make_shared<const Entry>(Entry{Term{1}, Index{2}, {}, without})};
+  node.replica->receive(Message{NodeId{1}, NodeId{2}, Term{1}, append});
+  node.replica->pump();
+
+  Newcomer asked;
+  REQUIRE(asked.join());
+  std::optional<Errc> answer;
+  asked.beginning->receive(
+      {NodeId{3}, NodeId{2}, FoundingRequest{{}, {3, 1}, with->members}},
+      [&](ServiceMessage reply) { answer = Errc{std::get<ServiceReply>(reply.body).error}; },
+      node.replica.get());
+  CHECK((answer == (append.mark.commit == Index{2} ? Errc::conflict : Errc{})));
+}
+
 // A healthy machine that is a voter and takes no part, for good and without a word: its disk failed
 // while it wrote down which cluster had taken it in, and it refused everyone ever after.
 TEST_CASE("found 12: a node that cannot write down its cluster says so and stops",
