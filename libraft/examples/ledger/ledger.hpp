@@ -120,7 +120,7 @@ class Ledger final : public raft::MemoryMachine {
   void pay_due_interest(raft::LogTime time) {
     const std::int64_t now = millis_of(time);
     const std::int64_t period = interest_.plan.millis;
-    while (interest_.due && *interest_.due <= now) {
+    while (period > 0 && interest_.due && *interest_.due <= now) {
       const Cents before = books().total;
       pay(interest_.plan.percent);
       // After a payment that has changed nothing, the remaining ones would change nothing either.

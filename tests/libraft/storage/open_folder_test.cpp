@@ -132,9 +132,9 @@ TEST_CASE("an error keeps its code and cause when it gets the real path", "[stor
 TEST_CASE("other users cannot enter a database's folder that existed before", "[storage][rocks]") {
   const TemporaryFolder top;
   fs::create_directory(top / "data");
-  fs::permissions(top / "data", fs::perms{02755});
+  REQUIRE(::chmod((top / "data").c_str(), 02755) == 0);
   fill_database(GENERATE(false, true), top / "data");
-  CHECK(fs::status(top / "data").permissions() == fs::perms{02750});
+  CHECK(static_cast<int>(fs::status(top / "data").permissions()) == 02750);
 }
 
 // A folder of another user is treated alike, but only root could make one.
@@ -146,15 +146,15 @@ TEST_CASE("a shared folder keeps its mode, and the database's files are private"
   fill_database(is_log, top / "data");
   fill_database(is_log, top / "data");
   real_log::overwrite(top / "data/notes", "of another program");
-  fs::permissions(top / "data", fs::perms{01777});
+  REQUIRE(::chmod((top / "data").c_str(), 01777) == 0);
   fill_database(is_log, top / "data");
-  CHECK(fs::status(top / "data").permissions() == fs::perms{01777});
-  CHECK(fs::status(top / "data/notes").permissions() == fs::perms{0644});
+  CHECK(static_cast<int>(fs::status(top / "data").permissions()) == 01777);
+  CHECK(static_cast<int>(fs::status(top / "data/notes").permissions()) == 0644);
   int with_value = 0;
   for (const auto& file : fs::directory_iterator(top / "data")) {
     if (real_log::content_of(file).find("open-sesame") == Bytes::npos) continue;
     INFO(file.path());
-    CHECK(file.status().permissions() == fs::perms{0600});
+    CHECK(static_cast<int>(file.status().permissions()) == 0600);
     ++with_value;
   }
   CHECK(with_value > 0);

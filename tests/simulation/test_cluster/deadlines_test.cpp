@@ -8,6 +8,7 @@
 #include <fstream>
 #include <map>
 #include <sstream>
+#include <stdexcept>
 
 #include <libraft/bytes.hpp>
 #include "tests/simulation/test_cluster/counter.hpp"
@@ -142,6 +143,7 @@ class StoredLeases final : public raft::DurableStateMachine {
  private:
   static void sync(const std::string& path) {
     const int file = ::open(path.c_str(), O_RDONLY | O_CLOEXEC);
+    if (file < 0) throw std::runtime_error("cannot open " + path);
     ::fsync(file);
     ::close(file);
   }
