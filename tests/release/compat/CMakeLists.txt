@@ -1,7 +1,7 @@
 # What earlier releases stored and offered, against today's library and server.
 find_program(python python3 REQUIRED)
 # The releases that have stored data of the library.
-set(releases aa8bf2e c412ef1 b8cf9d4 9ee54bd 8814f5e c03c8b7 8d9fa19 c28e5aa)
+set(releases aa8bf2e c412ef1 b8cf9d4 9ee54bd 8814f5e c03c8b7 8d9fa19 c28e5aa 8b19e20)
 # ports_RELEASE names the first release whose stored clusters have the same ports.
 foreach(release ${releases})
   set(ports_${release} ${release})
@@ -14,6 +14,7 @@ set(ports_9a52b7e 8814f5e)
 set(ports_9ecf749 c03c8b7)
 set(ports_78ad507 8814f5e)
 set(ports_19022d5 c03c8b7)
+set(ports_8b19e20 8814f5e)
 
 # compat_program(NAME SOURCE LIBRARY...) makes a program of a user of the library. Those that include
 # <libraft/raft.hpp> share it precompiled; in the others it would hide a missing include.
@@ -60,11 +61,11 @@ foreach(release ${releases})
   compat_test(library.${release} library.${ports_${release}}
     opens_library.py $<TARGET_FILE:library_user> ${release} library ${samples_tier})
 endforeach()
-foreach(release b8cf9d4 9ee54bd 8814f5e c03c8b7 8d9fa19 c28e5aa)
+foreach(release b8cf9d4 9ee54bd 8814f5e c03c8b7 8d9fa19 c28e5aa 8b19e20)
   compat_test(groups.${release} library.${ports_${release}}
     opens_library.py $<TARGET_FILE:groups_user> ${release} groups ${samples_tier})
 endforeach()
-foreach(release 9ee54bd 8814f5e c03c8b7 8d9fa19 c28e5aa)
+foreach(release 9ee54bd 8814f5e c03c8b7 8d9fa19 c28e5aa 8b19e20)
   compat_test(marks.${release} library.${ports_${release}}
     opens_library.py $<TARGET_FILE:groups_user> ${release} marks ${samples_tier})
 endforeach()
@@ -79,9 +80,11 @@ endif()
 
 # A sanitizer's runtime does not go with a preloaded library.
 if(NOT LIBRAFT_SANITIZE)
+  # make_fixtures.py compiles its own copy. This one only keeps the source building.
+  add_library(date_shim MODULE EXCLUDE_FROM_ALL date_shim.cpp)
   add_library(fault_shim MODULE EXCLUDE_FROM_ALL fault_shim.cpp)
   target_link_libraries(fault_shim PRIVATE ${CMAKE_DL_LIBS})
-  add_dependencies(compat_programs fault_shim)
+  add_dependencies(compat_programs date_shim fault_shim)
   compat_test(converts.library library.aa8bf2e
     converts.py library $<TARGET_FILE:library_user> $<TARGET_FILE:fault_shim>)
 endif()

@@ -14,6 +14,7 @@
 #include <boost/asio/io_context.hpp>
 #include <boost/asio/steady_timer.hpp>
 #include <boost/asio/use_future.hpp>
+#include <filesystem>
 #include <iostream>
 #include <libraft/raft.hpp>
 #include <map>
@@ -336,8 +337,11 @@ void check_marks(const Place& place) {
   one.start(outvoted).value();
   expect_refused(all[1], outvoted, raft::Errc::corrupt);
   expect_refused(one, lost, raft::Errc::conflict);
+  const bool must_skip = std::filesystem::exists(
+      place.folder + "/node-1/snapshots/state-00000000000000000007.recovered");
   one.start(fresh).value();
   one.expect_journal(fresh, "first@2;");
+  expect(!must_skip || one.status(fresh).last_index.value > 1'000'000, "a recovery's mark is lost");
   check_split(all);
 }
 

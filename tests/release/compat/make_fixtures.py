@@ -9,7 +9,8 @@ plain      has no snapshot file and a log with table files, and was stopped in o
 compacted  has snapshots, a shortened log and a member that began with a snapshot, and was killed
 edges      has a node that has begun to join, and a member with a snapshot and no entry; from
            9ee54bd on that member may have the entry of the comparison that confirms its copy
-cache      is one node with tokens and an eviction order, raised from version 1; from b8cf9d4 on
+cache      is one node with tokens and an eviction order, raised from an earlier version; from
+           b8cf9d4 on
 
 From 9ee54bd on there is also one cluster of both stores:
 
@@ -18,9 +19,15 @@ disputed   was founded by --members, and has a split in which a copy sides with 
 From 8814f5e on there is a further node for each store:
 
 full       has sessions whose writes the state machine refused for lack of room, and was killed
+
+From 8b19e20 on, stored data has a date, and ages. All shapes above have one in the far future, so
+that their sessions never expire. There is one more node for each store:
+
+dated      was killed long ago, when its keys still had a day to live
 """
 import base64
 import concurrent.futures
+import datetime
 import hashlib
 import http.server
 import json
@@ -65,7 +72,12 @@ COST = 1024  # Of each evictable key, against MAX_DATA.
 # A release's stored clusters of kvserver take 80 ports from this one on.
 FIRST_PORTS = {"8814f5e": 24700, "c03c8b7": 24780, "8d9fa19": 24700, "c28e5aa": 24780,
                "c80228f": 24700, "42ea69a": 24780, "9a52b7e": 24700, "9ecf749": 24780,
-               "78ad507": 24700, "19022d5": 24780}
+               "78ad507": 24700, "19022d5": 24780, "8b19e20": 24700}
+FUTURE, PAST = datetime.date(2200, 1, 1), datetime.date(2025, 2, 1)
+
+
+def start_programs_at(date):
+    os.environ["DATE_SHIM_DAYS"] = str((date - datetime.date.today()).days)
 
 
 def text(data):
@@ -85,7 +97,7 @@ class Writer:
         expect(reply.status < 300, f"{method} {target[:60]}: {reply.status} {reply.body[:200]}")
         return reply
 
-    def note(self, key, value, index, expires=False):
+    def note(self, key, value, index, expires=False, pin=False):
         old = self.items.get(key, {"create_index": index, "version": 0})
         self.items[key] = {
             "value": value,
@@ -93,6 +105,7 @@ class Writer:
             "create_index": old["create_index"],
             "version": old["version"] + 1,
             "expires": expires,
+            "pin": pin,
         }
         self.absent.discard(key)
 
@@ -102,7 +115,8 @@ class Writer:
 
     def put(self, key, value, query="", headers=None):
         reply = self.ask("PUT", path_of(key) + query, value, headers)
-        self.note(key, value, int(reply.headers["ETag"].strip('"')), "ttl=" in query)
+        index = int(reply.headers["ETag"].strip('"'))
+        self.note(key, value, index, "ttl=" in query, "pin=true" in query)
         return reply
 
     def delete(self, key, headers=None):
@@ -174,6 +188,17 @@ class Writer:
             "expiry",
             20,
         )
+
+    def pins(self, p):
+        """Each way to get a pin, to keep it and to lose it. These keys would be evicted first."""
+        ttl = f"ttl={HOURS // 2}h"
+        for name in (b"pinned", b"kept", b"unpinned"):
+            self.put(p + name, b"1", f"?{ttl}&pin=true")
+        self.put(p + b"kept", b"2", "?ttl=keep"), self.put(p + b"unpinned", b"2")
+        self.put(p + b"lock", b"held", "?ttl=60s&cas=0")
+        self.ask("POST", path_of(p + b"lock") + f"?op=touch&{ttl}")
+        for name in (b"kept", b"lock"):
+            self.items[p + name]["pin"] = True
 
     def refusals(self):
         """Sessions whose answer was a refusal: the numbers of these outcomes have changed."""
@@ -286,6 +311,7 @@ class Writer:
                     "create_index": item["create_index"],
                     "version": item["version"],
                     "expires": item["expires"],
+                    "pin": item["pin"],
                 }
             )
         return {
@@ -337,6 +363,8 @@ def make(binary, release, store, shape, port, backup_port, out):
         writer.every_kind(b"early/", is_cache)
         if is_versioned:
             writer.fingerprints()
+        if VERSIONS[release] >= 5:
+            writer.pins(b"early/")
         # More than a memtable: the log gets table files.
         for _ in range(0 if compacted else 18):
             writer.put(b"mebibyte", bytes(2**20))
@@ -422,11 +450,6 @@ def make_cache(binary, release, store, port, out):
         node = Node(binary, folder, 1, port)
         writer, flags = Writer(node), [f"--store={store}", limit, node.use_tokens(out / "tokens")]
 
-        def run_version(version):
-            node.stop()
-            wait_ready([node.start(f"--hold-version={version}", *flags)])
-            wait_for([node], lambda: node.status()["cluster_version"] == version, "a raise", 20)
-
         def write_sessions(*names):
             # Tokens with other prefixes do not share an Idempotency-Key.
             for token, key in ((CI, b"ci/job"), (WEB, b"web/page"), (ADMIN, b"plain")):
@@ -435,15 +458,19 @@ def make_cache(binary, release, store, port, out):
                     writer.note(key, once.encode(), index)
 
         def raise_version():
-            """Keys that are queued and sessions that are scoped by version 2 stay as they are."""
-            run_version(VERSIONS[release])
+            """The keys that are queued, and the sessions, stay as they are."""
+            node.stop()
+            wait_ready([node.start(*flags)])
+            wait_for([node], lambda: node.status()["cluster_version"] == version, "a raise", 20)
             write_sessions("client:2", "c07e4b")
+            writer.pins(b"pins/")
 
-        wait_ready([node.start("--bootstrap", "--hold-version=1", *flags)])
+        version = VERSIONS[release]
+        wait_ready([node.start("--bootstrap", f"--hold-version={version - 1}", *flags)])
+        wait_for([node], lambda: node.status()["bytes_max"] == MAX_DATA, "the limit is logged", 20)
         early = ["early-b", "early-c", "early-a", "early-d"]
         writer.put_evictable(early)
-        run_version(2)
-        write_sessions("client:1", "f3a9c1")
+        write_sessions("client:1", "5b2d8e")
         order = write_eviction_order(writer, early, raise_version)
         (out / f"{name}.backup").write_bytes(writer.ask("GET", "/v1/snapshot").body)
         status = node.status()
@@ -535,6 +562,22 @@ def make_full(binary, release, store, port, out):
                refused={"key": refused.decode(), "value": value.decode()})
 
 
+def make_dated(binary, release, store, port, out):
+    name = f"{store}-dated"
+    with scratch() as folder:
+        node = Node(binary, folder, 1, port)
+        writer = Writer(node)
+        start_programs_at(PAST)
+        wait_ready([node.start("--bootstrap", f"--store={store}")])
+        start_programs_at(FUTURE)
+        writer.put(b"permanent", b"stays"), writer.put(b"lasting", b"stays", f"?ttl={HOURS}h")
+        for key, query in ((b"login", "?ttl=24h"), (b"code", "?ttl=24h&pin=true")):
+            writer.put(key, b"expires", query), writer.gone(key)
+        (out / f"{name}.backup").write_bytes(writer.ask("GET", "/v1/snapshot").body)
+        freeze([node], writer, node.status(), out / name, release, store=store,
+               backup=f"{name}.backup", backup_port=port + 2)
+
+
 def begin_to_join(node, member, contact, flags):
     """The node gets the answer that a member gave while it was up, and then reaches no member."""
 
@@ -573,6 +616,8 @@ def make_all(binary, library_user, groups_user, release):
             make_cache(binary, release, store, first_port + 6 + 20 * at, out)
         if VERSIONS[release] >= 4 and not (out / f"{store}-full.json").exists():
             make_full(binary, release, store, first_port + 70 + 4 * at, out)
+        if VERSIONS[release] >= 5 and not (out / f"{store}-dated.json").exists():
+            make_dated(binary, release, store, first_port + 16 + 20 * at, out)
     if VERSIONS[release] >= 3 and not (out / "mixed-disputed.json").exists():
         make_disputed(binary, release, first_port + 60, out)
     for name, version, command in (
@@ -586,10 +631,20 @@ def make_all(binary, library_user, groups_user, release):
                 pack(folder, out / f"{name}.tar.xz")
 
 
+def main(*arguments):
+    with scratch() as folder:
+        shim = folder / "date_shim.so"
+        subprocess.run(["c++", "-shared", "-fPIC", FIXTURES.with_name("date_shim.cpp"), "-o", shim],
+                       check=True)
+        start_programs_at(FUTURE)
+        os.environ["LD_PRELOAD"] = str(shim)
+        if len(arguments) == 2:
+            make_for_each_store(*arguments, "compacted")
+        else:
+            make_all(*arguments)
+
+
 if __name__ == "__main__":
-    if len(sys.argv) == 3:
-        make_for_each_store(*sys.argv[1:], "compacted")
-    elif len(sys.argv) == 5:
-        make_all(*sys.argv[1:])
-    else:
+    if len(sys.argv) not in (3, 5):
         sys.exit(__doc__)
+    main(*sys.argv[1:])

@@ -2,10 +2,10 @@
 """opens.py KVSERVER RELEASE: does this binary open, whole, what that release has stored?
 
 Each fixture of the release is unpacked to a temporary folder and its nodes are started. Once the
-cluster version has risen, every node must show exactly the expected keys, values, ETags and
-versions, remember the sessions, and take one more write. Tokens, an eviction order, a split, a
-refused write and the synced end of a log, where the fixture has them, must act as the writer
-expects.
+cluster version has risen, every node must show exactly the expected keys, values, ETags,
+versions and pins, remember the sessions, and take one more write. Tokens, an eviction order, a
+split, a refused write and the synced end of a log, where the fixture has them, must act as the
+writer expects.
 Each backup is restored into the other store than it came from and checked likewise.
 The nodes' ports are part of the stored membership, so they are fixed; README.md lists them.
 
@@ -57,6 +57,7 @@ def check_keys(node, expected):
             ("create index", reply.headers["X-KV-Create-Index"], str(item["create_index"])),
             ("version", reply.headers["X-KV-Version"], str(item["version"])),
             ("having a ttl", "X-KV-TTL" in reply.headers, item["expires"]),
+            ("pin", "X-KV-Pin" in reply.headers, item.get("pin", False)),
         ]:
             expect(got == wanted, where + f"{what} of {key[:30]!r} is {got}, not {wanted}")
     for key in map(base64.b64decode, expected["absent"]):

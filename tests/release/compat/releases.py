@@ -4,13 +4,15 @@ import re
 import subprocess
 import tarfile
 
-# The releases, the oldest first, and the newest cluster version that each can run.
+# The releases, the oldest first, and the newest cluster version that each can run. 8b19e20 is no
+# release: it has written the fixtures of the formats that came with 0.14.0.
 VERSIONS = {"aa8bf2e": 0, "c412ef1": 1, "b8cf9d4": 2, "9ee54bd": 3, "8814f5e": 4, "c03c8b7": 4,
             "8d9fa19": 4, "c28e5aa": 4, "c80228f": 4, "42ea69a": 4, "9a52b7e": 4, "9ecf749": 4,
-            "78ad507": 4, "19022d5": 4}
-RELEASES = list(VERSIONS)
-LAST = RELEASES[-1]
-LIBRARY_PORTS = dict(zip(RELEASES, (24656, 24661, 24666, 24671, 24680, 24685, 24695, 24685)))
+            "78ad507": 4, "19022d5": 4, "8b19e20": 5}
+LAST = "19022d5"
+LIBRARY_PORTS = {"aa8bf2e": 24656, "c412ef1": 24661, "b8cf9d4": 24666, "9ee54bd": 24671,
+                 "8814f5e": 24680, "c03c8b7": 24685, "8d9fa19": 24695, "c28e5aa": 24685,
+                 "8b19e20": 24680}
 ROOT = pathlib.Path(__file__).resolve().parents[3]
 FIXTURES = ROOT / "tests/release/compat/fixtures"
 

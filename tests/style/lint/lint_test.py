@@ -116,7 +116,7 @@ class Changed(Project):
         self.write("kvserver/used.hpp", "template <class T> T half(T n) { return n / 2; }\n")
         self.write("kvserver/user.cpp", '#include "used.hpp"\nauto f() { return half(3); }\n')
         self.write("kvserver/clean.sh", "")
-        self.write("tests/release/compat/releases.py", 'RELEASES = ["earlier", "last"]\n')
+        self.write("tests/release/compat/releases.py", 'LAST = "last"\n')
         self.git("init")
         self.commit()
         self.git("tag", "last")
