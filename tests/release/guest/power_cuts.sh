@@ -7,7 +7,10 @@ on_host() {
   install -t srv "${here:?}/writer.py"
   new_disks
   for moment in writes backup={ext4,xfs} snapshot={memory,rocksdb}-{ext4,xfs}; do round "$moment"; done
-  round check
+  round ttl
+  say "the power stays off for longer than a key's ttl"
+  sleep 70
+  round outage
   say "$(grep -c '^write ' srv/acknowledged) writes and $(grep -c '^backup ' srv/acknowledged)" \
     "backups have survived"
 

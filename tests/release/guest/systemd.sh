@@ -6,7 +6,11 @@ on_host() {
   install -D -t srv/new "${package:?}"
   power_on ''
   guest install_cluster last
+  guest hold_version
   guest upgrade
+  guest downgrade
+  guest upgrade
+  guest raise_version
   cut_power
   power_on ''
   guest install_cluster new
@@ -49,15 +53,47 @@ install_cluster() {
   follow deploy.md 'Use it from the command line'
 }
 
-upgrade() {
+# expect_release FOLDER: each node runs the server of that package, at the held cluster version.
+expect_release() {
   local process
+  for process in $(property MainPID "${nodes[@]}"); do
+    dpkg-deb --fsys-tarfile "/srv/$1"/*.deb | tar -xO ./usr/bin/kvserver | cmp - "/proc/$process/exe"
+  done
   expect_cluster
-  rm packages/*
+  grep "cluster version $(sed -n 's/^hold-version = //p' /etc/kvserver/node-1.conf)" <<<"$(kvctl status)"
+}
+
+hold_version() {
+  expect_cluster
+  follow upgrading.md 'Hold the version'
+}
+
+upgrade() {
+  expect_cluster
+  rm -f packages/* before-upgrade.backup
   cp /srv/new/* packages
   under_load follow upgrading.md 'Upgrade each node'
-  for process in $(property MainPID "${nodes[@]}"); do
-    dpkg-deb --fsys-tarfile packages/*.deb | tar -xO ./usr/bin/kvserver | cmp - "/proc/$process/exe"
+  expect_release new
+}
+
+install_last_release() {
+  local node
+  apt-get install -y --allow-downgrades /srv/last/*.deb
+  for node in "${nodes[@]}"; do
+    systemctl restart "$node"
+    await kvctl status
   done
+}
+
+downgrade() {
+  expect_cluster
+  under_load install_last_release
+  expect_release last
+}
+
+raise_version() {
+  expect_cluster
+  under_load follow upgrading.md 'Let the version rise'
   expect_cluster
 }
 

@@ -6,7 +6,8 @@ The host limits the time of each wait.
   writes          in the middle of the writes
   backup=DISK,... as soon as kvctl has reported a backup on each of these file systems
   snapshot=NODE   as soon as that node has taken a snapshot and dropped the log before it
-  check           at once
+  ttl             as soon as each node has a key for a minute, and one for an hour
+  outage          at once, and the time without power must have counted for those keys
   control         at once, and all nodes and backups must have lost something
 """
 import http.client
@@ -25,6 +26,8 @@ import traceback
 DISKS = ("ext4", "xfs")
 ACKNOWLEDGED = [line.split() for line in pathlib.Path("/srv/acknowledged").read_text().splitlines()]
 OUTPUT = threading.Lock()
+MINUTE, HOUR = 60, 3600
+CLOCK_ERROR = 3  # Seconds. A boot sets the date only to the second, and a ttl is rounded.
 
 
 def say(text: str) -> None:
@@ -94,6 +97,31 @@ class Node:
             values.update(re.findall(rb"^raft_first_index\b.*", metrics, re.M))
         self.ask("PUT", "/v1/kv/filler", "")  # Its sync covers the log's new beginning.
 
+    def write_expiring(self) -> None:
+        earliest = time.time()
+        for seconds in (HOUR, MINUTE):
+            if self.ask("PUT", f"/v1/kv/expiring/{seconds}?ttl={seconds}", "x") is None:
+                raise RuntimeError(self.log.read_text())
+        say(f"acknowledged expiring {self.name} {earliest},{time.time()}")
+
+    def check_expiry(self) -> None:
+        """The minute's key is gone, and the hour's key has kept the date of its deadline."""
+        (dates,) = (text for *head, text in ACKNOWLEDGED if head == ["expiring", self.name])
+        earliest, latest = (float(date) + HOUR for date in dates.split(","))
+        asked = time.time()
+        while not (text := self.ask("GET", "/v1/kv?prefix=expiring/")):
+            if self.process.poll() is not None:
+                raise RuntimeError(self.log.read_text())
+            time.sleep(0.2)
+            asked = time.time()
+        left = {item["key"]: item["ttl"] for item in json.loads(text)["items"]}
+        if list(left) != [f"expiring/{HOUR}"]:
+            sys.exit(f"after the outage, {self.name} has {left}")
+        (seconds,) = left.values()
+        if not earliest - time.time() - CLOCK_ERROR <= seconds <= latest - asked + CLOCK_ERROR:
+            sys.exit(f"{self.name} gives a key {seconds} s, and not {latest - asked:.0f}")
+        say(f"{self.name}: the minute's key is gone, and the hour's has {seconds} s left")
+
     def back_up(self, disk: str) -> None:
         path = f"/mnt/{disk}/backup"
         report = subprocess.check_output(["kvctl", "backup", path, "--json", *sys.argv[2:],
@@ -151,8 +179,14 @@ def main() -> None:
     moment = sys.argv[1]
     nodes = [Node(store, disk, port) for port, (store, disk)
              in enumerate(itertools.product(("memory", "rocksdb"), DISKS), 6001)]
+    if moment == "outage":
+        for node in nodes:
+            node.check_expiry()
     check(nodes, must_lose=moment == "control")
-    if moment not in ("check", "control"):
+    if moment == "ttl":
+        for node in nodes:
+            node.write_expiring()
+    elif moment not in ("outage", "control"):
         write_until(moment, nodes)
     say("agent: cut the power")
     threading.Event().wait()
