@@ -24,7 +24,7 @@ void Load::propose(std::size_t number) {
     command.client = "load " + std::to_string(++sessions_);
     command.sequence = 1;
   }
-  service.asked = world_.now();
+  service.asked = world_.node(caller.node).clock.at(world_.now());
   service.asked_in = term_of(caller.node);
   service.awaited_since = service.awaited_since.value_or(world_.now());
   const auto answer = [this, number](const Result<Applied>& result) { answered(number, result); };
@@ -60,7 +60,7 @@ void Load::answered(std::size_t number, const Result<Applied>& result) {
 /// - It has waited for at least four election timeouts.
 /// - The caller's node has applied an entry from a later term than the request's.
 bool Load::may_be_unknown(const Service& service) const {
-  const Duration took = world_.now() - service.asked;
+  const Duration took = world_.node(service.caller.node).clock.at(world_.now()) - service.asked;
   if (took >= service.caller.deadline) return true;
   const replica::Replica* const replica = world_.replica(service.caller.node, group_);
   if (replica == nullptr || service.caller.has_session) return false;

@@ -41,8 +41,8 @@ class Load {
  private:
   struct Service {
     Caller caller;
-    Duration asked{0};  ///< When the current command was proposed.
-    Term asked_in{};    ///< The node's term when the current command was proposed.
+    Instant asked{};  ///< When the current command was proposed, by the node's clock.
+    Term asked_in{};  ///< The node's term when the current command was proposed.
     std::optional<Duration> awaited_since{};
     Duration outage{0};
   };
