@@ -265,9 +265,14 @@ Result<std::string> NodeFiles::set_aside(const std::string& label) const {
   const storage::FileDescriptor file(
       ::open(lock.c_str(), O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600));
   if (!file || ::flock(file.get(), LOCK_EX | LOCK_NB) != 0) return cannot("lock", lock, errno);
-  std::string to = directory_ + "/" + util::set_aside_prefix + label;
-  std::error_code ignored;
-  while (std::filesystem::exists(to, ignored)) to += '+';
+  // A folder on its own disk may still hold a name that is gone from the data directory.
+  std::string name = util::set_aside_prefix + label;
+  const auto holds_name = [&name](const std::string& folder) {
+    std::error_code ignored;
+    return std::filesystem::exists(folder + "/" + name, ignored);
+  };
+  while (holds_name(directory_) || std::ranges::any_of(paths(), holds_name)) name += '+';
+  std::string to = directory_ + "/" + name;
   if (::mkdir(to.c_str(), S_IRWXU) != 0) return cannot("create", to, errno);
   for (const std::string& from : paths()) {
     if (from == lock) continue;

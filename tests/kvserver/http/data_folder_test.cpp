@@ -92,6 +92,32 @@ TEST_CASE("files on a disk of their own are moved aside on that disk", "[http][d
   CHECK(fs::exists(disk / "replaced-1/CURRENT"));
 }
 
+// Catches a name that is free in the data directory, but taken on another disk.
+TEST_CASE("a label can be used again while another disk keeps its files", "[http][data]") {
+  const auto temporary = TemporaryFolder::make();
+  REQUIRE(temporary);
+  const fs::path data = (*temporary)->path() + "/data";
+  const fs::path disk = (*temporary)->path() + "/disk";
+  const std::string linked = GENERATE("log", "snapshots", "kv");
+  fs::create_directory(disk);
+  fs::create_directory(data);
+  fs::create_directory_symlink(disk, data / linked);
+  const std::vector<std::string> names{"replaced-1", "replaced-1+", "replaced-1++"};
+  for (const std::string& name : names) {
+    std::ofstream(disk / "CURRENT") << name;
+    const auto kept = node_files(data).set_aside("1");
+    REQUIRE(kept);
+    CHECK(*kept == data / name);
+    CHECK(fs::equivalent(data / name / linked, disk / name));
+    fs::remove_all(*kept);
+  }
+  for (const std::string& name : names) {
+    std::string content;
+    std::ifstream(disk / name / "CURRENT") >> content;
+    CHECK(content == name);
+  }
+}
+
 TEST_CASE("a link to a disk that is not mounted is not moved aside", "[http][data]") {
   const auto temporary = TemporaryFolder::make();
   REQUIRE(temporary);

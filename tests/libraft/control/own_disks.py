@@ -48,9 +48,7 @@ class Disks:
         for disk in (self.directory, *self.disks.values()):
             for path in list(disk.iterdir()):
                 is_set_aside = disk != self.directory and path.name.startswith("replaced-")
-                if is_set_aside:  # The next replacement may run in the same second.
-                    path.rename(f"{path}-earlier")
-                elif path.name not in kept:
+                if not is_set_aside and path.name not in kept:
                     shutil.rmtree(path) if path.is_dir() else path.unlink()
 
     def check(self):
