@@ -64,6 +64,10 @@ TlsFilter::TlsFilter(ssl_ctx_st& context) : session_(::SSL_new(&context), &::SSL
 
 // --- input ---
 
+bool TlsFilter::begins_handshake(std::string_view received) const {
+  return received.starts_with(char{SSL3_RT_HANDSHAKE}) && ::SSL_in_before(session_.get()) == 1;
+}
+
 TlsFilter::Input TlsFilter::decrypt(std::string_view received, std::string& plain) {
   const bool was_ready = is_ready_;
   const std::string earlier = std::exchange(kept_, {});

@@ -36,6 +36,8 @@ class TlsFilter {
   TlsFilter(const TlsFilter&) = delete;
   TlsFilter& operator=(const TlsFilter&) = delete;
 
+  /// Whether these are the client's first bytes, and begin a handshake. Call it before decrypt().
+  bool begins_handshake(std::string_view received) const;
   /// Takes bytes from the socket, and appends their plaintext to `plain`. While has_input(),
   /// `received` must be empty.
   Input decrypt(std::string_view received, std::string& plain);

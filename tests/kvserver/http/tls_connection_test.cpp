@@ -141,6 +141,38 @@ TEST_CASE("a connection that ends within a handshake or a record is closed", "[h
   CHECK(f.backend.commands.empty());
 }
 
+// Catches a server that spends its time on clients that gave up while they waited to be accepted.
+TEST_CASE("a client that has left after its first message gets no handshake", "[http][tls]") {
+  Secure f(any_threads());
+  const auto client = f.dial(any_version());
+  client->send_raw(client->output());
+  client->close_sending();
+  client->ends_with_alert();
+  CHECK(client->output().empty());  // It would have answered the server's part of the handshake.
+  client->wait([&] { return f.counters.connections_open == 0; });
+}
+
+TEST_CASE("a client may close its sending side right after its handshake", "[http][tls]") {
+  Secure f(any_threads());
+  const auto client = f.dial(TLS1_3_VERSION);
+  client->send_raw(client->output());
+  client->wait([&] {
+    client->receive();
+    return client->is_ready();
+  });
+  client->send(get("/livez"));  // The last message of the handshake goes with it.
+  client->close_sending();
+  CHECK(client->reply().starts_with("HTTP/1.1 200"));
+}
+
+TEST_CASE("a half-closed client without TLS is told to use it", "[http][tls]") {
+  Secure f(any_threads());
+  RawClient client = f.client();
+  client.send(get("/livez"));
+  client.close_sending();
+  CHECK_THAT(client.receive().body, Catch::Contains("use https://"));
+}
+
 TEST_CASE("a damaged record gets an alert, and harms no other connection", "[http][tls]") {
   Secure f(any_threads());
   const int version = any_version();
