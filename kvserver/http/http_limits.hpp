@@ -43,6 +43,9 @@ struct HttpLimits {
   std::size_t spare_connections_max = 64;
   raft::Duration spare_deadline = std::chrono::seconds(1);
 
+  /// If a client's first TLS message has waited this long, and the client has closed its sending
+  /// side, it gets no handshake. A probe that closes its side at once still gets the certificate.
+  raft::Duration abandoned_handshake_age = std::chrono::milliseconds(100);
   /// The time allowed from the first to the last byte of a request's headers.
   raft::Duration head_deadline = std::chrono::seconds(10);
   /// A request body must arrive at an average of `bytes_per_second_min` or more in every period of

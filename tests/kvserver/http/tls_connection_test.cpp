@@ -24,7 +24,15 @@ kv::HttpLimits patient() {
   kv::HttpLimits limits;
   limits.head_deadline = limits.body_grace = limits.write_grace = limits.idle = hours(1);
   limits.linger_pause = limits.linger = limits.spare_deadline = hours(1);
+  limits.abandoned_handshake_age = hours(1);
   limits.sweep = milliseconds(5);
+  return limits;
+}
+
+// Each client counts as one that has waited long for the server.
+kv::HttpLimits behind() {
+  kv::HttpLimits limits = patient();
+  limits.abandoned_handshake_age = milliseconds(0);
   return limits;
 }
 
@@ -142,18 +150,20 @@ TEST_CASE("a connection that ends within a handshake or a record is closed", "[h
 }
 
 // Catches a server that spends its time on clients that gave up while they waited to be accepted.
-TEST_CASE("a client that has left after its first message gets no handshake", "[http][tls]") {
-  Secure f(any_threads());
+TEST_CASE("a half-closed client gets no handshake once it has waited", "[http][tls]") {
+  const bool has_waited = GENERATE(false, true);
+  Secure f(any_threads(), has_waited ? behind() : patient());
   const auto client = f.dial(any_version());
   client->send_raw(client->output());
   client->close_sending();
   client->ends_with_alert();
-  CHECK(client->output().empty());  // It would have answered the server's part of the handshake.
+  const bool has_got_handshake = !client->output().empty();
+  CHECK(has_got_handshake == !has_waited);
   client->wait([&] { return f.counters.connections_open == 0; });
 }
 
 TEST_CASE("a client may close its sending side right after its handshake", "[http][tls]") {
-  Secure f(any_threads());
+  Secure f(any_threads(), behind());
   const auto client = f.dial(TLS1_3_VERSION);
   client->send_raw(client->output());
   client->wait([&] {
@@ -166,7 +176,7 @@ TEST_CASE("a client may close its sending side right after its handshake", "[htt
 }
 
 TEST_CASE("a half-closed client without TLS is told to use it", "[http][tls]") {
-  Secure f(any_threads());
+  Secure f(any_threads(), behind());
   RawClient client = f.client();
   client.send(get("/livez"));
   client.close_sending();
