@@ -1323,7 +1323,6 @@ class Cache {
     const bool waits = call.timeout || call.path == "/v1/batch" || call.path == "/v1/watch" ||
                        has_prefix(call.path, "/v1/kv");
     std::string query = call.query;
-    const std::string pin = take_short_pin(query);
     if (waits && ("&" + query).find("&timeout=") == query.npos) {
       query = "timeout=" + text_of(timeout) + (query.empty() ? "" : "&") + query;
     }
@@ -1331,25 +1330,11 @@ class Cache {
     request.set("Host", authority(route.host, route.port));
     if (!route.token.empty()) request.set("Authorization", "Bearer " + route.token);
     if (!idempotency_key.empty()) request.set("Idempotency-Key", idempotency_key);
-    if (!pin.empty()) request.set("X-KV-Pin", pin);
     for (const auto& [name, value] : call.headers) request.set(name, value);
     if (call.method != Verb::get || !call.body.empty()) request.content_length(call.body.size());
     std::ostringstream head;
     head << request.base();
     return head.str() + call.body;
-  }
-
-  // Removes `pin` from the query and returns its value, if it declines or lasts at most a minute.
-  // Below cluster version 5 that needs no pin, and a server of 0.13.0 ignores the header.
-  static std::string take_short_pin(std::string& query) {
-    std::string pin = cache_detail::parameter_in(query, "pin").value_or("");
-    const std::size_t at = ("&" + query).find("&pin=" + pin);
-    const Duration ttl =
-        cache_detail::parse_duration(cache_detail::parameter_in(query, "ttl").value_or(""));
-    const bool is_short = ttl > Duration(0) && ttl <= std::chrono::minutes(1);
-    if (at == query.npos || (pin != "false" && (pin != "true" || !is_short))) return "";
-    query.erase(at, ("pin=" + pin + "&").size());
-    return pin;
   }
 
   // Initializes the client before a call. The environment and the token file are read only the
@@ -1501,11 +1486,8 @@ class Cache {
   static Error error_in(const Response& response, const std::string& origin) {
     const Json problem = document_in(response.body());
     const std::string code = text_in(problem, "code");
-    std::string detail = cache_detail::bytes_in(problem, "detail")
-                             .value_or(cache_detail::trimmed(response.body().substr(0, 500)));
-    if (has_prefix(detail, "unknown parameter pin")) {  // A server of 0.13.0 does not know pins.
-      detail += "; a pin of more than a minute needs cluster version 5";
-    }
+    const std::string detail = cache_detail::bytes_in(problem, "detail")
+                                   .value_or(cache_detail::trimmed(response.body().substr(0, 500)));
     const std::string status = std::to_string(response.result_int());
     Error error(origin + status + (code.empty() ? "" : " " + code) + ": " + detail);
     error.status = response.result_int();

@@ -44,7 +44,6 @@ _SHORT_BODY_MAX = 64 * 1024  # A larger body may need longer than a short attemp
 _SLOW_SECONDS = 60  # After a slow attempt, all attempts get the full timeout for this long.
 _NAME_IDLE_SECONDS = 1800  # The cluster forgets a client name after an hour.
 _IMPOSSIBLE_INDEX = 2**53 - 1  # No log reaches it, so a write with this `cas` changes nothing.
-_SHORT_PIN_SECONDS = 60  # Cluster version 4 has no pins, but protects keys for this long.
 _FILL_SECONDS = 30  # After this time, another caller of `fill_once` takes over.
 _X509_V_FLAG_PARTIAL_CHAIN = 0x80000  # The module ssl names it only from Python 3.10 on.
 _PLAIN_PATH = re.compile(r"[\w.~/:-]*", re.ASCII)  # Of these, `quote` changes only the colon.
@@ -305,10 +304,6 @@ def _take_headers(query: dict[str, object]) -> dict[str, str]:
     headers = {}
     if query.get("cas") == "*":  # Only the header can demand that the key exists.
         headers["If-Match"] = str(query.pop("cas"))
-    # A server without pins ignores the header, and refuses the parameter.
-    pin = query.get("pin")
-    if pin is False or (pin is True and 0 < _seconds(query.get("ttl", 0)) <= _SHORT_PIN_SECONDS):
-        headers["X-KV-Pin"] = "true" if query.pop("pin") else "false"
     return headers
 
 
@@ -349,8 +344,6 @@ def _failure(node: str, cause: Response | Exception, applied: str | None = None)
     with contextlib.suppress(ValueError, TypeError, KeyError, AttributeError):
         if json.loads(detail)["applied"]:
             problem = json.loads(detail)
-            if problem["detail"].startswith("unknown parameter pin"):
-                problem["detail"] += "; a pin of more than a minute needs cluster version 5"
     applied = str(applied or problem.get("applied", "no" if 400 <= status < 500 else "unknown"))
     message = f"{node}: {status or 'no answer'}: {detail} (applied: {applied})"
     if problem:
@@ -499,7 +492,7 @@ def _usual_head(method: str, url: SplitResult, target: str, length: int,
     """Returns None for a request that needs http.client's checks and conversions."""
     lines = f"Content-Length: {length}\r\n" if length or method != "GET" else ""
     for name, value in headers.items():
-        if (name not in ("Authorization", "Idempotency-Key", "X-KV-Pin") or type(value) is not str
+        if (name not in ("Authorization", "Idempotency-Key") or type(value) is not str
                 or not value.isprintable()):
             return None
         lines += f"{name}: {value}\r\n"

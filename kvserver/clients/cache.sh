@@ -24,13 +24,12 @@ send() {
   local method=$1 key=$2 query=$3 IFS=$' \t\n' token scheme=http order=() tls=() _curlrc=''
   local memory=/dev/fd/${cache_memory:-none} mark='' last='' at node idempotency_key=''
   local _patience _timeout _wait=0 _short _now deadline output code exit_code outcome hopeless
-  local reported='' _pin='' _stdin='' _is_reused='' _owner="$BASHPID $BASH_SUBSHELL ${nodes:-}"
+  local reported='' _stdin='' _is_reused='' _owner="$BASHPID $BASH_SUBSHELL ${nodes:-}"
   shift 3
   status=000 value='' index='' applied=no
   key=${key//'#'/%23} key=${key//'?'/%3F} key=${key// /%20}
   cache_read_settings
   cache_read_durations
-  cache_move_pin
   [ -z "$value" ] || { echo "$value" >&2 && return 1; }
   # curl would use up the standard input in its first attempt. Base64 lets a variable hold any byte.
   if [[ -z ${cache_input+set} && " $* " =~ \ ((-d)?@-|(-T|--upload-file)\ -)\  ]]; then
@@ -88,9 +87,6 @@ send() {
     ((hopeless < ${#order[@]} && 10#${_now/./}0 < deadline)) || break
     sleep 0.1
   done
-  if [[ $value == *'"unknown parameter pin'* ]]; then  # A server of 0.13.0 does not know pins.
-    echo "a pin of more than a minute needs cluster version 5" >&2
-  fi
   echo "$reported: $status ${value%$'\n'} (applied: $applied)" >&2
   return 1
 }
@@ -169,16 +165,6 @@ cache_read_durations() {
   done
 }
 
-# Moves `pin` from the query to `_pin` if it declines, or lasts at most a minute. That needs no
-# cluster version 5, and a server of 0.13.0 ignores the header that carries it.
-cache_move_pin() {
-  local _brief='&ttl=(([1-5]?[0-9](\.[0-9]+)?|60)s?|[0-9]{1,4}ms|1m)&'
-  if [[ "&$query&" =~ $_brief && "&$query&" == *"&pin=true&"* ]]; then _pin=true; fi
-  if [[ "&$query&" == *"&pin=false&"* ]]; then _pin=false; fi
-  [ -n "$_pin" ] || return 0
-  query="&$query" query=${query/&pin=$_pin/} query=${query#&}
-}
-
 # Sets `idempotency_key` to the next one of this shell's name, if there is one. A subshell inherits
 # the variable, but must not use the name: its parent would send the same number again.
 cache_take_name() {
@@ -210,7 +196,7 @@ cache_open() {
     esac
     shift || break
   done
-  method=DELETE query=cas=9007199254740991 idempotency_key=$_name:1 _pin='' _stdin='' \
+  method=DELETE query=cas=9007199254740991 idempotency_key=$_name:1 _stdin='' \
     cache_input='' cache_attempt ${_options[@]+"${_options[@]}"}
   outcome=no
   [[ $code == 412 || $code == 2?? ]] && idempotency_key=$_name:2
@@ -252,7 +238,7 @@ cache_attempt() {
     if [ -n "$_stdin" ]; then exec < <(base64 -d <<<"$_stdin"); fi
     curl ${_curlrc:+-q} -K <([ -z "$_curlrc" ] || grep -viE "$_omitted" "$_curlrc") \
       -s --globoff --path-as-is --connect-timeout "$_connecting" -m "$_silence" -X "$method" \
-      ${idempotency_key:+-H "Idempotency-Key: $idempotency_key"} ${_pin:+-H "X-KV-Pin: $_pin"} \
+      ${idempotency_key:+-H "Idempotency-Key: $idempotency_key"} \
       -H @<([ -z "$token" ] || echo "Authorization: Bearer $token") ${tls[@]+"${tls[@]}"} "$@" \
       -w "$facts" "$url/v1/kv/$_target"
   ) || exit_code=$?
@@ -392,7 +378,7 @@ cache_fill_once() {
 eval "$(
   _helpers=$(declare -f cache_read_settings cache_read_durations cache_attempt cache_usage \
     cache_path cache_refused cache_output cache_add_absent cache_release_fill_lock cache_open \
-    cache_move_pin cache_is_pin cache_take_name cache_keep_name)
+    cache_is_pin cache_take_name cache_keep_name)
   for _name in send cache_get cache_set cache_delete cache_incr cache_fill_once; do
     _definition=$(declare -f "$_name")
     printf '%s() {\n%s\n%s\n}\n' "$_name" "$_helpers" "${_definition#*$'\n'}"

@@ -231,7 +231,7 @@ def the_manual_serves_the_old_value_while_one_caller_recomputes(node: Node) -> N
 def a_lock_can_be_tried_renewed_and_lost(node: Node) -> None:
     cache = Cache(node.http, patience=PATIENCE)
     lock, rival = Lock(cache, "tried", timedelta(hours=1)), Lock(cache, "tried", 3600)
-    # Release 0.13.0 takes a lock with this request.
+    # A client without our library takes a lock with this request.
     same(cache.send("PUT", "kv/lock/tried", cas=0, ttl=3600).status, 201)
     same([lock.acquire(0), lock.acquire(timedelta(seconds=0.05)), lock.release()], [False] * 3)
     threading.Timer(0.1, cache.delete, ["lock/tried"]).start()

@@ -22,15 +22,6 @@ def a_write_may_pin_its_key(client: Client) -> None:
             same((ttl, is_pinned(client, client.prefix + b"key")), (ttl, bool(pin)))
 
 
-def only_a_long_pin_is_sent_as_a_parameter(client: Client) -> None:
-    """A server without pins refuses the parameter, and protects a short pin by itself."""
-    with Front(client.node) as front:
-        client.open(front.url)
-        for ttl, pin, is_parameter in [(60, 1, False), (61, 1, True), (3600, 0, False)]:
-            same(client("pin", b"key", b"1", ttl, pin), [])
-            same((ttl, "pin=" in front.requests[-1].path), (ttl, is_parameter))
-
-
 def a_write_may_keep_the_deadline_and_the_pin(client: Client) -> None:
     fails(client("set", b"key", b"0", "keep"), 412, "precondition_failed", "no")
     same([client("pin", b"key", b"1", 3600, 1), client("set", b"key", b"2", "keep")], [[], []])
@@ -46,8 +37,8 @@ def filling_pins_its_lock_and_not_its_value(client: Client) -> None:
     with Front(client.node) as front:
         client.open(front.url)
         same(client("fill", b"other", b"computed"), [b"computed"])
-        same([each.headers["X-KV-Pin"] for each in front.requests if each.command == "PUT"][-1],
-             "false")
+        target = [each.path for each in front.requests if each.command == "PUT"][-1]
+        expect("pin=false" in target.lower(), f"the value is stored with {target}")
 
 
 @needs("allowed")
@@ -68,6 +59,6 @@ def zero_is_no_time_to_live(client: Client) -> None:
 
 
 CASES: list[Case] = [
-    a_write_may_pin_its_key, only_a_long_pin_is_sent_as_a_parameter,
+    a_write_may_pin_its_key,
     a_write_may_keep_the_deadline_and_the_pin, filling_pins_its_lock_and_not_its_value,
     a_rate_limit_is_pinned_unless_it_declines, zero_is_no_time_to_live]

@@ -1,8 +1,5 @@
 #!/usr/bin/env python3
-"""version_4.py KVSERVER: Python and Django work during an upgrade, while the cluster has no pins.
-
-KVSERVER may also be that of release 0.13.0.
-"""
+"""version_4.py KVSERVER: Python and Django work during an upgrade, while the cluster has no pins."""
 import asyncio
 import os
 import pathlib

@@ -355,7 +355,7 @@ class DjangoCache(base.BaseCache):  # type: ignore[misc]
         try:
             return swap("keep")
         except RequestFailed as error:
-            if error.code not in ("version_too_old", "bad_request") or error.applied != "no":
+            if error.code != "version_too_old" or error.applied != "no":
                 raise
         # Cluster version 4 lacks ttl=keep. The header rounds the time up to whole seconds.
         left = read.headers.get("X-KV-TTL")
