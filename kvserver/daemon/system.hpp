@@ -13,8 +13,7 @@ namespace kv {
 std::uint64_t usable_memory(const std::string& root = {});
 
 /// The limit on a store in so much memory. It leaves room for two copies, since a backup or
-/// snapshot keeps what is overwritten while it is read. A node before 0.12.0 also installs a
-/// snapshot beside its old data, and the leader's limit holds for such a follower too.
+/// snapshot keeps what is overwritten while it is read.
 std::uint64_t default_data_limit(std::uint64_t memory_bytes);
 
 /// The size of the files in a folder, without those set aside in folders within; 0 if there is
