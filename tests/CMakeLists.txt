@@ -144,7 +144,7 @@ function(raft_test name)
   raft_register(${name} ${ARGN} COMMAND ${name})
 endfunction()
 
-set(last_release 19022d5)  # LAST of release/compat/releases.py.
+set(last_release 5a9398a)  # LAST of release/compat/releases.py.
 
 set(folders ${LIBRAFT_TEST_FOLDERS})
 if(NOT folders)

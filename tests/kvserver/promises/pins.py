@@ -1,5 +1,6 @@
 #!/usr/bin/env -S python3 -B
-"""Pins on real processes: the upgrade from the last release, the way back, restarts and backups.
+"""Pins on real processes: the upgrade from a last release that is held at version 4, the way back,
+restarts and backups.
 
 usage: pins.py KVSERVER PREVIOUS_KVSERVER
 """
@@ -13,6 +14,7 @@ from rig.node import Node, Reply, wait_ready
 from rig.process import scratch
 
 PAGE = "x" * 20_000
+HOLD = "--hold-version=4"
 
 
 def send(node: Node, method: str, target: str, status: int, pin: str | None = None) -> Reply:
@@ -48,14 +50,14 @@ def restored(cluster: Cluster, source: Node, binary: str, *flags: str) -> Node:
 
 def check_held(cluster: Cluster, binary: str, previous: str) -> None:
     node = cluster.nodes[0]
-    restart(node, binary, "--hold-version=4")
+    restart(node, binary, HOLD)
     send(node, "PUT", "/v1/kv/short?ttl=60", 201, pin="true")
     send(node, "PUT", "/v1/kv/page?ttl=60&cas=0", 201, pin="false")
     send(node, "PUT", "/v1/kv/long?ttl=1h&pin=true", 409)
     send(node, "PUT", "/v1/kv/short?ttl=keep", 409)
     flood(node, "held")
-    send(restored(cluster, node, previous), "GET", "/v1/kv/permanent?", 200)
-    restart(node, previous)
+    send(restored(cluster, node, previous, HOLD), "GET", "/v1/kv/permanent?", 200)
+    restart(node, previous, HOLD)
     send(node, "GET", "/v1/kv/permanent?", 200)
 
 
@@ -72,8 +74,8 @@ def check_pins(node: Node) -> None:
 def check(binary: str, previous: str, store: str) -> None:
     flags = [f"--store={store}", "--max-data=1MiB"]
     with scratch() as folder, Cluster(previous, folder, flags, size=1) as cluster:
-        cluster.found()
         node = cluster.nodes[0]
+        wait_ready([node.start("--bootstrap", HOLD)])
         send(node, "PUT", "/v1/kv/permanent?", 201)
         check_held(cluster, binary, previous)
 

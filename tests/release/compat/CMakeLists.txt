@@ -15,6 +15,7 @@ set(ports_9ecf749 c03c8b7)
 set(ports_78ad507 8814f5e)
 set(ports_19022d5 c03c8b7)
 set(ports_8b19e20 8814f5e)
+set(ports_5a9398a c03c8b7)
 
 # compat_program(NAME SOURCE LIBRARY...) makes a program of a user of the library. Those that include
 # <libraft/raft.hpp> share it precompiled; in the others it would hide a missing include.
@@ -48,8 +49,7 @@ endfunction()
 add_custom_target(compat_programs)
 add_dependencies(raft_tests compat_programs)
 
-raft_test(compat_core_test USES libraft::core
-  SOURCES core_9ee54bd_test.cpp core_8814f5e_test.cpp core_c03c8b7_test.cpp)
+raft_test(compat_core_test USES libraft::core SOURCES core_test.cpp)
 
 compat_program(library_user library_user.cpp libraft::raft)
 compat_program(groups_user groups_user.cpp libraft::raft)
@@ -95,7 +95,7 @@ endif()
 add_dependencies(compat_programs kvserver)
 set(server $<TARGET_FILE:kvserver>)
 
-foreach(release ${releases} c80228f 42ea69a 9a52b7e 9ecf749 78ad507 19022d5)
+foreach(release ${releases} c80228f 42ea69a 9a52b7e 9ecf749 78ad507 19022d5 5a9398a)
   compat_test(opens.${release} stored.${ports_${release}} opens.py QUICK ${server} ${release})
 endforeach()
 # One check starts a stored node.
@@ -130,6 +130,8 @@ foreach(script rolling mixed)
     set_property(TEST ${test_prefix}compat.${script}.${store} PROPERTY FIXTURES_REQUIRED last_release)
   endforeach()
 endforeach()
+compat_test(rolling.held own rolling.py ${server} ${last}/kvserver rocksdb 4)
+set_property(TEST ${test_prefix}compat.rolling.held PROPERTY FIXTURES_REQUIRED last_release)
 if(TARGET operated_program)
   compat_test(raftctl own raftctl_surface.py
     $<TARGET_FILE:libraft_raftctl> $<TARGET_FILE:operated_program> ${last})

@@ -12,16 +12,7 @@ from releases import ROOT
 
 # `symptom` is a part of the program's failure, and `step` a part of its upgrade step.
 Break = collections.namedtuple("Break", "test program symptom step")
-BREAKS = [
-    Break("surface", "GET /v1/kv/spelled?consistency=lease", "400", "`consistency=lease` gets"),
-    Break("surface", "--hold-version=3", "below version 4", "`hold-version` below 4 is refused"),
-    Break("surface", "the settings of docker run", "--insecure",
-          "other than loopback needs tokens and TLS"),
-    Break("raftctl", "backups and stopped nodes, with the last release's tool", "a newer version",
-          "`raftctl` of 0.13.0"),
-    Break("library", "map_node", "map_counters.hpp", "take their key"),
-    Break("library", "simulate_map", "map_counters.hpp", "take their key"),
-]
+BREAKS = []
 TESTS = ("surface", "raftctl", "library", "clients")
 
 

@@ -55,6 +55,8 @@ def with_clients(compiler):
     """Each program's name, file, text and command, and a pattern for its output."""
     python = f"PYTHONPATH=site {PYTHON} user.py"
     first = blocks("docs/server/clients.md", "python")[0]
+    first_js = blocks("docs/server/clients.md", "js")[0]
+    django, lock = blocks("README.md", "python")
     # Keyv and cache-manager are in a registry, so only the lines for our store run.
     keyv = "".join(re.findall(r"^(?:import Store|const urls|const options) .*\n",
                               code("frameworks", "javascript"), re.M))
@@ -63,14 +65,17 @@ def with_clients(compiler):
         ("clients.md in Python", "user.py", code("clients", "python"), python,
          r"b'ann'\n1\nb'<html>'\n\[b'ann', None\]\n"
          r"Event\(type='put', index=\d+, key='user/1', value=b'ann'.*\)\njob/\d\n"),
-        ("recipes.md", "user.py", first + code("recipes", "python"), python,
+        ("recipes.md in Python", "user.py", first + code("recipes", "python"), python,
          r"b'ann'\nTrue\nNone\nb'<html>'\n"),
-        ("Django in the README", "user.py", blocks("README.md", "python")[0] + USE_DJANGO, python,
-         used_django),
+        ("the lock in the README", "user.py", lock + 'print(cache.get("report"))', python,
+         r"b'made by one client at a time'\n"),
+        ("Django in the README", "user.py", django + USE_DJANGO, python, used_django),
         ("Django in frameworks.md", "user.py", code("frameworks", "python") + USE_DJANGO, python,
          used_django),
         ("clients.md in JavaScript", "user.mjs", code("clients", "js"), "node user.mjs",
          r"ann\n2\nput user/1 ann\n"),
+        ("recipes.md in JavaScript", "user.mjs", first_js + code("recipes", "js"), "node user.mjs",
+         r"ann\ntrue\n10\.0\.0\.7:8080 true\n"),
         ("Keyv in frameworks.md", "user.mjs", keyv + USE_KEYV, "node user.mjs", "<html>\n"),
         ("clients.md in shell", "user.sh", code("clients", "sh"),
          "cp package/cache.sh . && bash -e user.sh", r"ann\s*1\s*.*\d\d:\d\d:\d\d.*"),

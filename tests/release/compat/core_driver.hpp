@@ -1,18 +1,20 @@
-// A driver of the user's own on libraft::core of release 9ee54bd. It uses every field of Options,
-// Recovered and Ready. Disk and network are values here, and time is virtual.
+// A driver of the user's own on libraft::core, by the last release's core.md. Disk and network are
+// values here, and time is virtual.
 #pragma once
 
 #include <catch2/catch.hpp>
-#include <set>
 
 #include "core/core.hpp"
+#include "protocol/encoding.hpp"
 
 namespace core_driver {
 
 using namespace std::chrono_literals;
 using namespace raft;
 using core::Core;
-using core::NoteKind;
+
+/// The last release's newest version, in the membership and on the wire.
+inline constexpr std::uint32_t version = 4;
 
 /// What survives a restart.
 struct Disk {
@@ -58,33 +60,10 @@ struct Disk {
     return found;
   }
 
-  HardState hard_state{.term = {}, .vote = {}, .commit = {}, .lease_seen = {}, .erased = {}};
+  HardState hard_state;
   SnapshotMeta base;
   std::map<Index, EntryPtr> entries;
   std::map<Index, Bytes> states{{Index{}, ""}};  ///< The snapshots.
-};
-
-/// What the Ready values of a node have reported.
-struct Reports {
-  void add(const core::Ready& ready) {
-    for (const core::ReadGrant& grant : ready.reads) reads[grant.ticket] = grant.index;
-    for (const core::LogFetch& fetch : ready.fetch) fetches.push_back(fetch);
-    for (const core::Note& note : ready.notes) notes[note.kind] = note;
-    for (const core::Note& note : ready.accusations) accusations.push_back(note);
-    if (ready.soft_state) soft_state = *ready.soft_state;
-    if (ready.handover) handover = ready.handover;
-    needs_other_peers = needs_other_peers || ready.needs_other_peers;
-    doubts_snapshot = doubts_snapshot || ready.doubts_snapshot;
-  }
-
-  std::map<std::uint64_t, std::optional<Index>> reads;
-  std::vector<core::LogFetch> fetches;
-  std::map<NoteKind, core::Note> notes;
-  std::vector<core::Note> accusations;
-  core::SoftState soft_state;
-  std::optional<core::Handover> handover;
-  bool needs_other_peers = false;
-  bool doubts_snapshot = false;
 };
 
 struct Replica {
@@ -93,8 +72,9 @@ struct Replica {
   std::unique_ptr<Core> core;  ///< Null while the node is down.
   Disk disk;
   Bytes state;  ///< All commands that were applied.
-  std::vector<NodeId> trusted;
-  Reports reports;
+  std::map<std::uint64_t, std::optional<Index>> reads;
+  std::vector<core::Note> accusations;
+  std::size_t fetches = 0;
   std::uint64_t boots = 0;
   std::uint64_t unconfirmed = 0;  ///< The number of the last batch, while the disk is stalled.
   bool is_disk_stalled = false;
@@ -105,9 +85,10 @@ inline Member member(std::uint64_t id) { return {NodeId{id}, InstanceId{id, id},
 /// Nodes 1 to 3 are the first voters, and node 1 their first leader. Node 4 can be added.
 class Cluster {
  public:
-  explicit Cluster(bool is_tuned = false) : is_tuned_(is_tuned) {
-    const auto founders = std::make_shared<const Membership>(
-        Membership{.members = {member(1), member(2), member(3)}});
+  Cluster() {
+    const auto founders = std::make_shared<Membership>();
+    founders->members = {member(1), member(2), member(3)};
+    founders->version = {.library = version, .machine = 1};
     for (std::uint64_t id = 1; id <= 4; ++id) {
       Disk& disk = nodes_[id].disk;
       disk.base.membership.membership = std::make_shared<const Membership>();
@@ -119,26 +100,20 @@ class Cluster {
       }
       start(id);
     }
-    run(3s);
-    REQUIRE(nodes_[1]->is_leader());
+    elect(1);
   }
 
   Replica& operator[](std::uint64_t id) { return nodes_.at(id); }
 
   void start(std::uint64_t id) {
     Replica& node = nodes_[id];
-    core::Options options{.id = NodeId{id},
-                          .instance = member(id).instance,
-                          .boot = BootNumber{++node.boots},
-                          .seed = id,
-                          .timing = Timing{},
-                          .limits = Limits{.command_bytes_max = 100, .log_cache_bytes = 0},
-                          .pre_vote = !is_tuned_,
-                          .check_quorum = true,
-                          .lease_reads = is_tuned_,
-                          .thrifty = is_tuned_,
-                          .campaign_delay = id == 1 ? 0s : 5s};
+    core::Options options;
+    options.id = NodeId{id};
+    options.instance = member(id).instance;
+    options.boot = BootNumber{++node.boots};
+    options.seed = id;
     node.core = std::make_unique<Core>(options, node.disk.recover(), now);
+    node->set_date(date(), now);
     node.state = node.disk.states.at(node.disk.base.last.index);
     for (auto& [other, peer] : nodes_) {
       if (other == id || !peer.core) continue;
@@ -158,10 +133,23 @@ class Cluster {
     for (const Instant end = now + duration; now < end;) {
       now += Timing{}.tick;
       for (auto& [id, node] : nodes_) {
-        if (node.core) node->tick(now);
+        if (!node.core) continue;
+        node->set_date(date(), now);
+        node->tick(now);
       }
       settle();
     }
+  }
+
+  /// Waits for a leader, and lets it hand over to this node.
+  void elect(std::uint64_t wanted) {
+    run(3s);
+    for (auto& [id, node] : nodes_) {
+      if (id == wanted || !node.core || !node->is_leader()) continue;
+      REQUIRE(node->transfer_leadership(NodeId{wanted}, now));
+    }
+    run(1s);
+    REQUIRE(nodes_[wanted]->is_leader());
   }
 
   /// Carries out all work that needs no time.
@@ -182,14 +170,13 @@ class Cluster {
     return id;
   }
 
+  /// Requires that the node has applied its whole log.
   void compact(std::uint64_t id) {
     Replica& node = nodes_[id];
     Disk& disk = node.disk;
-    const Index upto = node->compaction_limit();
-    REQUIRE(upto == node->applied_index());
-    const Entry& last = *disk.entries.at(upto);
-    disk.base = {
-        .last = last.id(), .time = last.time, .membership = node->log().membership_at(upto)};
+    const Entry& last = *disk.entries.rbegin()->second;
+    const Index upto = last.index;
+    disk.base = {.last = last.id(), .time = last.time, .membership = node->membership()};
     disk.states[upto] = node.state;
     disk.entries.erase(disk.entries.begin(), disk.entries.upper_bound(upto));
     node->compacted(disk.base);
@@ -197,15 +184,18 @@ class Cluster {
 
   Instant now = Instant{} + 1h;
   bool has_snapshots = true;
-  bool transfers_snapshots = true;
 
  private:
+  Duration date() const { return 500'000h + (now - Instant{}); }
+
   void carry_out(Replica& node, const core::Ready& ready) {
-    node.reports.add(ready);
-    for (Message message : ready.send) {
-      message.clock = now - Instant{};
+    for (const core::ReadGrant& grant : ready.reads) node.reads[grant.ticket] = grant.index;
+    for (const core::Note& note : ready.accusations) node.accusations.push_back(note);
+    for (const Message& message : ready.send) {
+      Bytes bytes;
+      REQUIRE(encode(message, bytes, version) <= version);
       Replica& receiver = nodes_.at(message.to.value);
-      if (receiver.core) receiver->receive(message, now);
+      if (receiver.core) receiver->receive(decode<Message>(bytes, version).value(), now);
     }
     if (ready.persist) {
       node.disk.write(*ready.persist);
@@ -218,13 +208,12 @@ class Cluster {
     }
     for (const EntryPtr& entry : ready.apply) {
       if (const Command* command = entry->command()) node.state += command->bytes;
-      if (const auto* compare = std::get_if<Compare>(&entry->body)) {
-        node.trusted.push_back(compare->trusted);
-      }
       node->applied(entry->index, now);
     }
-    for (const core::LogFetch& fetch : ready.fetch)
+    for (const core::LogFetch& fetch : ready.fetch) {
+      ++node.fetches;
       node->fetched(fetch, node.disk.read(fetch), now);
+    }
     for (const core::SnapshotSend& send : ready.snapshot_to) offer(node, send);
     if (ready.snapshot_wanted) transfer(node, *ready.snapshot_wanted);
   }
@@ -237,14 +226,11 @@ class Cluster {
 
   void transfer(Replica& node, const core::SnapshotWanted& wanted) {
     const Replica& sender = nodes_.at(wanted.from.value);
-    REQUIRE((wanted.term == sender->term() && wanted.session != PeerSession{}));
-    if (!transfers_snapshots) return;
     const Index index = wanted.snapshot.meta.last.index;
     node.disk.states[index] = sender.disk.states.at(index);
     node->snapshot_received(wanted, true, now);
   }
 
-  const bool is_tuned_;
   std::map<std::uint64_t, Replica> nodes_;
 };
 

@@ -89,6 +89,18 @@ def single_keys(kvctl):
     kvctl.json("incr n 10", {"value": 6})
 
 
+def pins(kvctl):
+    kvctl.prints(b"", "put code 1 --ttl=1h --pin")
+    kvctl.prints(b"", "put code 2 --ttl=keep")
+    kvctl.prints(b"1\n", "incr counter --ttl=1h --pin")
+    kvctl.prints(b"", "put later 3 --ttl=1h --cas=0 --pin=false")
+    expect("pin" not in kvctl.json("get later", {"value": "3"}), "--pin=false pins")
+    kvctl.prints(b"", "touch later keep --pin")
+    for key, value in (("code", "2"), ("counter", "1"), ("later", "3")):
+        kvctl.json(f"get {key}", {"value": value, "ttl": int, "pin": True})
+    kvctl.prints(b"", "put absent 1 --ttl=keep", code=3)
+
+
 def values_from_files(kvctl):
     (kvctl.folder / "value").write_bytes(b"of a file\n")
     kvctl.prints(b"", "put from --from=value --ttl=1h")
@@ -134,6 +146,9 @@ def copies(kvctl):
         kvctl.prints(b"2\n", line, data=b"" if "listed" in line else lines)
         kvctl.json("list c/", *listed)
     kvctl.json("import", {"imported": 0, "expired": 1}, data=b'{"key":"c/b","value":"","ttl":0}')
+    array = json.dumps([{"key": "c/c", "value": "1", "ttl": "1h", "pin": True}], indent=2)
+    kvctl.prints(b"1\n", "import", data=array.encode())
+    kvctl.json("get c/c", {"value": "1", "ttl": int, "pin": True})
     kvctl.prints(b"", "import", data=b"no JSON\n", code=9)
 
 
@@ -265,6 +280,7 @@ def main(server, program):
         wait_voters([first.start("--bootstrap")], PATIENCE)
         kvctl = Kvctl(program, folder, KV_URLS=first.http, KV_CA="ca.pem", KV_TOKEN=token)
         single_keys(kvctl)
+        pins(kvctl)
         values_from_files(kvctl)
         prefixes(kvctl)
         copies(kvctl)

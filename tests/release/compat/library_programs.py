@@ -62,7 +62,7 @@ def write_manual(top, port):
         "manual/groups.cpp": AROUND_FRAGMENTS.format(
             start=re.sub(r":700(\d)", lambda found: f":{port + int(found[1])}", start),
             backup=backup, healing=cpp("healing")[0], operating=cpp("operating")[0]),
-        "tests/package/readme_coroutines.inc": "".join(cpp("asio")),
+        "tests/release/package/readme_coroutines.inc": "".join(cpp("asio")),
     }
     main = "libraft/examples/tutorial/main.cpp"
     files[main] = (top / main).read_text().replace("7000", str(port))
@@ -110,7 +110,7 @@ def ledger(program, folder):
     prints(('open {"account":"ann"}\n' + deposit + "backup saved\n",
             done % 1 + done % 2 + r"saved up to \d+\n"),
            (deposit + "balance ann\nmetrics\n",
-            done % 2 + r"50\nledger_is_leader 1\nledger_version 2\n.*"),
+            done % 2 + r"50\nledger_is_leader 1\nledger_version 3\n.*"),
            words=["--id=1", "--data=node-1", f"--members={HOST}:{take_ports(1)[0]}", "--feed=feed",
                   "--priority=2", "--tls=."])(program, folder)
 
@@ -179,7 +179,8 @@ def main(top, prefix, compiler):
     if not has_history():
         return skip(f"this checkout has no commit {LAST}")
     port = take_ports(4)[0]
-    export(top, "libraft/examples", "tests/package/coroutines.cpp", "tests/support/catch3")
+    export(top, "libraft/examples", "tests/release/package/coroutines.cpp",
+           "tests/support/catch3")
     write_manual(top, port)
     shutil.copy(ROOT / "tests/release/compat/user_project/CMakeLists.txt", top)
     run(top, "cmake", "-G", "Ninja", "-B", "build", f"-DCMAKE_CXX_COMPILER={compiler}",

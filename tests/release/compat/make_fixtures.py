@@ -72,7 +72,7 @@ COST = 1024  # Of each evictable key, against MAX_DATA.
 # A release's stored clusters of kvserver take 80 ports from this one on.
 FIRST_PORTS = {"8814f5e": 24700, "c03c8b7": 24780, "8d9fa19": 24700, "c28e5aa": 24780,
                "c80228f": 24700, "42ea69a": 24780, "9a52b7e": 24700, "9ecf749": 24780,
-               "78ad507": 24700, "19022d5": 24780, "8b19e20": 24700}
+               "78ad507": 24700, "19022d5": 24780, "8b19e20": 24700, "5a9398a": 24780}
 FUTURE, PAST = datetime.date(2200, 1, 1), datetime.date(2025, 2, 1)
 
 

@@ -62,7 +62,7 @@ class Mixed(Rolling):
         two.binary = self.spare.binary = second
         join = f"--join={one.http}"
         # Alone and without the hold, today's release would raise the version at once.
-        hold = [f"--hold-version={self.old_version}"] * (first == self.new)
+        hold = [self.hold] * (first == self.new)
         wait_ready([one.start("--bootstrap", *self.flags, *hold)], PATIENCE)
         wait_voters([one, two.start(*self.flags, join), three.start(*self.flags, join)], PATIENCE)
         self.load = Load(self.nodes)

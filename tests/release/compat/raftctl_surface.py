@@ -62,7 +62,8 @@ class Script:
                      "snapshot 1"):
             self.exits(0, line)
             self.exits(0, f"{line} --group=0")
-        for line in ("--help", "--version", "reload-tls 1"):
+        for line in ("--help", "--version", "reload-tls 1", "status 1 --wait=60",
+                     "status 1 --wait=1m30s"):
             self.exits(0, line)
         page = self.exits(0, "metrics 1")
         for sample in METRICS:

@@ -1,10 +1,12 @@
 #!/usr/bin/env -S python3 -B
-"""rolling.py KVSERVER LAST_KVSERVER STORE: upgrades and downgrades three nodes under load.
+"""rolling.py KVSERVER LAST_KVSERVER STORE [HELD]: upgrades and downgrades three nodes under load.
 
 Clients count, and write keys that expire or are evicted. As behind a load balancer, a node gets no
 new request shortly before it is stopped. No client repeats a request, and none may fail. Under
 --hold-version, all nodes and a backup go back to the last release. In the end that release must be
 refused, with its data intact, if KVSERVER has raised the cluster version, and else must still work.
+
+With HELD, the last release runs under that --hold-version, which is below its newest version.
 """
 import collections
 import contextlib
@@ -106,8 +108,9 @@ def removed_keys(node):
 
 
 class Rolling:
-    def __init__(self, new, old, store, folder):
-        self.old_version, self.new_version = VERSIONS[LAST], None
+    def __init__(self, new, old, store, folder, held=None):
+        self.old_version, self.new_version = int(held or VERSIONS[LAST]), None
+        self.hold = f"--hold-version={self.old_version}"
         self.new, self.old, self.folder = os.path.abspath(new), os.path.abspath(old), folder
         port = take_ports(10)[0]
         *self.nodes, self.spare = nodes_at(old, folder, port, 4)
@@ -230,17 +233,26 @@ class Rolling:
         expect(spare.ask("GET", "/v1/kv/count").body == count, "the backup has another count")
         spare.stop(kill=True)
 
-    def run(self):
+    def begin(self, *flags):
         one, two, three = self.nodes
-        new, old = self.new, self.old
-        wait_ready([one.start("--bootstrap", *self.flags)], PATIENCE)
+        wait_ready([one.start("--bootstrap", *self.flags, *flags)], PATIENCE)
         for node in (two, three):
-            node.start(f"--join={one.http}", *self.flags)
+            node.start(f"--join={one.http}", *self.flags, *flags)
         wait_voters(self.nodes, PATIENCE)
         self.load = Load(self.nodes)
 
+    def expect_raise(self):
+        wait_for(self.nodes, lambda: self.versions() == {self.new_version}, "a raise", PATIENCE)
+        self.load.go_on(100)
+        self.expect_same()
+
+    def run(self):
+        one, two, three = self.nodes
+        new, old = self.new, self.old
+        self.begin()
+
         # Held by one node, the version stays, and all nodes can go back.
-        self.roll((one, new, f"--hold-version={self.old_version}"), (two, new), (three, new))
+        self.roll((one, new, self.hold), (two, new), (three, new))
         self.new_version = two.status()["max_version"]
         expect(self.new_version >= self.old_version, f"max_version is {self.new_version}")
         if self.new_version > self.old_version:
@@ -252,9 +264,7 @@ class Rolling:
         preferred = [PREFERRED] * ("--store=memory" in self.flags)
         self.roll((one, new, *preferred), (two, new), (one, old, *preferred), (one, new))
         self.replace(three, new)
-        wait_for(self.nodes, lambda: self.versions() == {self.new_version}, "a raise", PATIENCE)
-        self.load.go_on(100)
-        self.expect_same()
+        self.expect_raise()
 
         if self.new_version > self.old_version:
             self.check_way_back_is_closed()
@@ -265,11 +275,28 @@ class Rolling:
         print(4 * len(self.load.sums), "requests; expired and evicted:", *removed_keys(one))
 
 
-def main(new, old, store, kind=Rolling):
+class Held(Rolling):
+    def run(self):
+        one, two, three = self.nodes
+        new, old, hold = self.new, self.old, self.hold
+        self.begin(hold)
+        self.roll((one, new, hold), (two, new, hold), (three, new, hold))
+        self.new_version = one.status()["max_version"]
+        self.check_backup(self.old_version)
+        self.roll((three, old, hold), (two, old, hold), (one, old, hold))
+
+        # One forgotten hold keeps the version, which then rises by several steps at once.
+        self.roll((one, new), (two, new))
+        self.replace(three, new)
+        self.expect_raise()
+        print(4 * len(self.load.sums), "requests; expired and evicted:", *removed_keys(one))
+
+
+def main(new, old, store, held=None, kind=Rolling):
     if not os.path.exists(old):
         return skip(f"there is no kvserver of {LAST}")
     with scratch() as folder:
-        rolling = kind(new, old, store, folder)
+        rolling = (Held if held else kind)(new, old, store, folder, held)
         try:
             rolling.run()
         except Exception:
@@ -282,4 +309,4 @@ def main(new, old, store, kind=Rolling):
 
 
 if __name__ == "__main__":
-    sys.exit(main(*sys.argv[1:]) if len(sys.argv) == 4 else __doc__)
+    sys.exit(main(*sys.argv[1:]) if len(sys.argv) in (4, 5) else __doc__)

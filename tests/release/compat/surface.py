@@ -71,18 +71,20 @@ FLAGS = {
     "http-key": ("", None),
     "join-ca": ("", None),
     "keep-slow-leader": ("false", "true"),
+    "keep-ttls": ("false", "false"),
+    "snapshot-log-percent": ("", "25"),
 }
 
 # Other ways to write the values of flags.
 SPELLINGS = [
     *(f"--default-ttl={value}" for value in ("60", "0.5", "1.5h", "5 min", "7d", "2w")),
-    *(f"--max-data={value}" for value in ("512Mi", "1g", "1.5 GiB", "500MB")),
+    *(f"--max-data={value}" for value in ("512Mi", "1g", "1.5 GiB", "500MB", "512B")),
     *(f"--send-to-all={value}" for value in ("yes", "ON", "1", "no", "off", "0")),
     "--join=http://127.0.0.1:24898, 127.0.0.1:24899",
     "--store=RocksDB",
     "--priority=0",
     "--io-threads=0",
-    "--hold-version=3",
+    "--hold-version=5",
     "--compare-every=1s",
     "--election-timeout=1m",
     "--allow-host=a.example,",
@@ -105,7 +107,8 @@ METRICS = {
         process_threads process_start_time_seconds raft_peer_answered{peer} kv_files_unusable
         raft_peer_snapshot_failed{peer} kv_disk_free_bytes raft_snapshot_failing
         raft_cluster_version{part} raft_version_held_back
-        raft_member_accepted_version{peer,part}""",
+        raft_member_accepted_version{peer,part} kv_pinned_keys kv_pinned_bytes
+        kv_unevictable_bytes""",
     "counter": """kv_watch_overflows_total raft_proposals_total{result} raft_elections_started_total
         raft_elections_won_total raft_snapshots_taken_total raft_snapshots_sent_total
         raft_snapshots_installed_total raft_absurd_terms_total raft_connections_refused_total
@@ -113,7 +116,7 @@ METRICS = {
         kv_http_requests_total{route,status} kv_http_connections_accepted_total
         kv_http_connections_closed_total{reason} kv_http_bytes_received_total
         kv_http_bytes_sent_total kv_expired_total kv_evicted_total kv_hits_total kv_misses_total
-        raft_comparisons_total raft_healings_total process_cpu_seconds_total""",
+        raft_comparisons_total raft_healings_total process_cpu_seconds_total kv_writes_total""",
     "histogram": "raft_propose_seconds raft_apply_seconds raft_sync_seconds raft_batch_entries",
 }
 
@@ -127,7 +130,7 @@ FIELDS = {
         leader_ms elected_in_ms voters_reached voters_needed bytes_max max_data keys_with_ttl silent
         full cluster_version max_version comparison.index comparison.verdict comparison.differing
         comparison.absent comparison.bytes comparison.age_ms files_unusable peers.answered
-        snapshot_failing""",
+        snapshot_failing pinned_keys pinned_bytes unevictable_bytes""",
     "GET /v1/cluster": """cluster term leader membership_index members.id members.raft members.http
         members.role members.instance members.match members.lag members.last_contact_ms
         cluster_version members.max_version members.health members.applied members.sync_us
@@ -284,7 +287,6 @@ REQUESTS = [
     ("PUT /v1/kv/spelled?ttl=7d&forward=YES", 200, dict(headers="X-KV-TTL=604800")),
     ("GET /v1/kv?prefix=list/&count", 200, dict(has=b'"count":3')),
     ("GET /v1/kv/spelled", 412, dict(with_={"If-Match": '"1"'})),
-    ("GET /v1/kv/spelled?consistency=lease", 200, {}),
     ("PUT /v1/kv/spelled", 307, dict(with_={"Prefer": "redirect"})),
     ("PUT /v1/kv/spelled", 400, dict(with_={"Content-Range": "bytes 0-0/1"}, send=b"v")),
     ("DELETE /v1/kv/spelled", 400, dict(send=b"ignored")),
@@ -309,6 +311,25 @@ REQUESTS = [
     ("GET /openapi.json", 200, dict(has=b'"allow_full"')),
     ("GET /v1/kv/absent", 404, dict(has=b'"detail":"no such key"')),
     ("GET /nowhere", 404, dict(has=b'"detail":"no such route')),
+    ("PUT /v1/kv/pinned?ttl=1h&pin=true", 201, dict(send=b"1")),
+    ("PUT /v1/kv/pinned?ttl=keep", 200, dict(send=b"2")),
+    ("POST /v1/kv/pinned?op=touch&ttl=2h", 200, dict(body=b"2")),
+    ("GET /v1/kv/pinned", 200, dict(headers="X-KV-Pin=true X-KV-TTL")),
+    ("GET /v1/kv?key=pinned", 200, dict(has=b'"pin":true')),
+    ("PUT /v1/kv/absent?ttl=keep", 412, {}),
+    ("PUT /v1/kv/by/header?ttl=1h", 201, dict(with_={"X-KV-Pin": "true"})),
+    ("GET /set?key=by/set&value=1&ttl=1h&pin=true", 200, {}),
+    ("POST /v1/kv/by/incr?op=incr&ttl=1h&pin=true", 200, {}),
+    (
+        "POST /v1/batch",
+        200,
+        dict(send='[{"op":"put","key":"by/batch","value":"","ttl":3600,"pin":true}]'),
+    ),
+    *((f"GET /v1/kv/by/{how}", 200, dict(headers="X-KV-Pin=true"))
+      for how in ("header", "set", "incr", "batch")),
+    ("PUT /v1/kv/lock?cas=0&ttl=60", 201, {}),
+    ("GET /v1/kv/lock", 200, dict(headers="X-KV-Pin=true")),
+    ("PUT /v1/kv/page?cas=0&ttl=60&pin=false", 201, {}),
 ]
 
 
@@ -346,7 +367,8 @@ class Surface:
         for flag in given + SPELLINGS:
             self.check(flag, self.command, "--check-config", "--node=1", flag)
         self.check("the settings of docker run", self.command, "--check-config", "--node=1",
-                   "--bootstrap", "--advertise-http=127.0.0.1:6001", KVSERVER_HTTP="0.0.0.0:6000")
+                   "--bootstrap", "--advertise-http=127.0.0.1:6001", KVSERVER_HTTP="0.0.0.0:6000",
+                   KVSERVER_INSECURE="true")
         backup = FIXTURES / "b8cf9d4" / "memory.backup"
         for name, words, code in (
             ("inspect --help", ["inspect", "--help"], 0),
@@ -655,6 +677,16 @@ class Surface:
         finally:
             one.stop(kill=True), two.stop(kill=True)
 
+    def kept_ttls(self):
+        """The keys of this backup had a day to live, and it is years old."""
+        node = Node(self.binary, tempfile.mkdtemp(dir=self.folder), 4, self.spare.port)
+        backup = FIXTURES / "8b19e20" / "memory-dated.backup"
+        try:
+            wait_ready([node.start("--bootstrap", f"--restore={backup}", "--keep-ttls")])
+            self.request("GET /v1/kv/login?timeout=50s", 200, headers="X-KV-TTL", to=node)
+        finally:
+            node.stop(kill=True)
+
     def certificates(self):
         """Each form of the command writes the files that it wrote, and leaves the others alone."""
         folder = pathlib.Path(tempfile.mkdtemp(dir=self.folder))
@@ -822,6 +854,7 @@ class Surface:
         self.follower.stop(kill=True)
         self.check("503 healing", self.healing)
         self.check("--members, --io-threads, anonymous readers", self.listed)
+        self.check("--keep-ttls", self.kept_ttls)
         self.check("kvserver certificates", self.certificates)
         self.check("the guards of certificates", self.certificates_with_care)
         self.check("a warning of the next start", self.next_start)
