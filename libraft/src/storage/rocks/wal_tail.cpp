@@ -188,9 +188,10 @@ bool has_hole(BytesView wal, std::size_t offset) {
 bool fits_another_length(BytesView block, std::size_t offset) {
   if (block.size() - offset < header_bytes) return false;
   const std::uint32_t crc = unmasked(util::Reader(block.substr(offset, crc_bytes)).u32());
-  const BytesView summed = block.substr(offset + header_bytes - 1);
-  for (std::size_t size = 1; size <= summed.size(); ++size) {
-    if (util::crc32c(summed.substr(0, size)) == crc) return true;
+  std::uint32_t sum = 0;
+  for (std::size_t at = offset + header_bytes - 1; at < block.size(); ++at) {
+    sum = util::crc32c(block.substr(at, 1), sum);
+    if (sum == crc) return true;
   }
   return false;
 }
