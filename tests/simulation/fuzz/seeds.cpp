@@ -3,6 +3,7 @@
 #include <cstddef>
 #include <filesystem>
 #include <fstream>
+#include <initializer_list>
 #include <iostream>
 #include <memory>
 #include <string>
@@ -15,6 +16,7 @@
 #include "storage/snapshot_files.hpp"
 #include "tests/libraft/protocol/random_messages.hpp"
 #include "tests/simulation/fuzz/memory_disk.hpp"
+#include "tests/simulation/fuzz/rocks_file.hpp"
 #include "transport/frame.hpp"
 
 using namespace raft;
@@ -160,6 +162,60 @@ void add_identity(const Corpus& corpus) {
   corpus.add("identity", "joining", disk.files.at("identity"));
 }
 
+Bytes varints(std::initializer_list<std::uint64_t> numbers) {
+  Bytes bytes;
+  for (std::uint64_t number : numbers) {
+    for (; number >= 0x80; number >>= 7) bytes += static_cast<char>(number | 0x80);
+    bytes += static_cast<char>(number);
+  }
+  return bytes;
+}
+
+/// Adds a file of these records, whole and with each kind of damage. The last one is not synced.
+void add_rocks_files(const Corpus& corpus, const std::string& target,
+                     std::initializer_list<Bytes> records) {
+  const auto file = [&](std::uint16_t last_filler) {
+    Bytes input;
+    util::Writer out(input);
+    out.u8(static_cast<std::uint8_t>(records.size() - 1));
+    out.u8(static_cast<std::uint8_t>(records.size()));
+    for (const Bytes& record : records) {
+      out.u8(static_cast<std::uint8_t>(record.size()));
+      input += record;
+      out.u16(&record == records.end() - 1 ? last_filler : std::uint16_t{0});
+    }
+    return input;
+  };
+  const auto damage = [](fuzz::Damage kind, std::uint32_t offset, std::uint8_t value = 0) {
+    Bytes input;
+    util::Writer out(input);
+    out.u8(static_cast<std::uint8_t>(kind));
+    out.u32(offset);
+    out.u8(value);
+    return input;
+  };
+  using enum fuzz::Damage;
+  corpus.add(target, "whole", file(0));
+  corpus.add(target, "cut-in-the-last-record", file(2000) + damage(cut, 1500));
+  corpus.add(target, "cut-in-a-synced-record", file(0) + damage(cut, 40));
+  corpus.add(target, "hole-in-the-second-block", file(65535) + damage(lose_sector, 40000));
+  corpus.add(target, "damaged-length", file(0) + damage(set_byte, 5, 0x70));
+  corpus.add(target, "forged-type", file(0) + damage(set_byte, 6, 2) + damage(forge, 0));
+}
+
+void add_rocks_files(const Corpus& corpus) {
+  add_rocks_files(corpus, "wal", {"first", "second", "third"});
+  // manifest_summary.cpp names the tags. Log 4 is flushed, so the manifest needs a summary.
+  const auto table = [](std::uint64_t level, std::uint64_t number) {
+    return varints({103, level, number, 900, 1, 'a', 1, 'z', 1, 2, 6, 1, 7, 1});
+  };
+  add_rocks_files(corpus, "manifest",
+                  {varints({1, 1, 'c', 2, 4, 3, 6, 4, 0}), varints({8199, 2, 4, 1}),
+                   table(0, 7) + varints({400, 8, 3, 500, 0, 0, 0}),
+                   varints({6, 0, 7}) + table(1, 9) + varints({401, 8, 1, 100, 0}),
+                   varints({8200, 1, 3, 10, 5, 8199, 2, 5, 1}), table(0, 11)});
+}
+
 }  // namespace
 
 int main(int argc, char** argv) {
@@ -173,4 +229,5 @@ int main(int argc, char** argv) {
   add_snapshot(corpus);
   add_log(corpus);
   add_identity(corpus);
+  add_rocks_files(corpus);
 }

@@ -1,0 +1,77 @@
+// The check of RocksDB's manifest before a start, and its summary. The check accepts what a power
+// cut leaves, and refuses a manifest that has lost a synced record. A summary consists of whole
+// records, and a summary of it says the same. Neither changes the file.
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include <libraft/bytes.hpp>
+#include "storage/rocks/manifest_summary.hpp"
+#include "storage/rocks/wal_tail.hpp"
+#include "tests/simulation/fuzz/rocks_file.hpp"
+#include "util/assert.hpp"
+
+namespace raft::fuzz {
+namespace {
+
+// The filler is a field with the tag 8193, which a reader may skip.
+Bytes make_edit(BytesView fields, std::size_t filler) {
+  Bytes edit(fields);
+  if (filler == 0) return edit;
+  edit += "\x81\x40";
+  std::size_t rest = filler;
+  for (; rest >= 0x80; rest >>= 7) edit += static_cast<char>(rest | 0x80);
+  edit += static_cast<char>(rest);
+  return edit.append(filler, 'x');
+}
+
+std::optional<Bytes> summary_of(const std::string& path) {
+  const auto file = storage::summarize_manifest(path);
+  if (!file) return std::nullopt;
+  Bytes summary;
+  Bytes scratch(4096, '\0');
+  for (rocksdb::Slice piece;; summary.append(piece.data(), piece.size())) {
+    RAFT_ASSERT(file->Read(scratch.size(), {}, &piece, scratch.data(), nullptr).ok());
+    if (piece.empty()) return summary;
+  }
+}
+
+// A summary that omits flushed logs also omits log 0, so adding that log must change nothing.
+void check_rewritten(const Bytes& summary) {
+  static const RocksFolder folder;
+  RAFT_ASSERT(!summary_of(folder.write("summary", summary)));
+  Bytes longer = summary;
+  storage::append_record(longer, BytesView("\x87\x40\x02\x00\x01", 5));
+  RAFT_ASSERT(summary_of(folder.write("summary", longer)) == summary);
+}
+
+void check_manifest(BytesView input) {
+  static const RocksFolder folder;
+  const std::string name = "MANIFEST-000005";
+  const RocksFile file(input, make_edit);
+  folder.write("CURRENT", name + "\n");
+  const std::string path = folder.write_synced(name, file);
+
+  const auto torn = storage::check_manifests(folder.path());
+  const bool is_accepted = torn && storage::find_torn_batch(folder.path());
+  const std::optional<Bytes> summary = summary_of(path);
+  const std::vector<Bytes> records = records_of(file.content);
+  RAFT_ASSERT(folder.read(name) == file.content);
+  RAFT_ASSERT(torn || torn.code() == Errc::corrupt);
+  RAFT_ASSERT(is_accepted || !file.is_power_cut);
+  RAFT_ASSERT(!is_accepted || file.is_forged || file.is_kept_by(records));
+  RAFT_ASSERT(summary || !torn || !torn->has_value());
+  if (!summary) return;
+  if (!file.content.starts_with(*summary)) return check_rewritten(*summary);
+  RAFT_ASSERT(!summary_of(folder.write("summary", *summary)));
+}
+
+}  // namespace
+}  // namespace raft::fuzz
+
+extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
+  raft::fuzz::check_manifest({reinterpret_cast<const char*>(data), size});
+  return 0;
+}
