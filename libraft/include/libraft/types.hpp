@@ -125,7 +125,7 @@ struct ClusterVersion {
 };
 
 /// The newest ClusterVersion::library that this release can run. It runs all earlier ones too.
-inline constexpr std::uint32_t newest_library_version = 4;
+inline constexpr std::uint32_t newest_library_version = 5;
 
 std::string to_string(Index);
 std::string to_string(Term);

@@ -29,14 +29,12 @@ bool Core::is_short_of_space(NodeId id) const {
 
 Health Core::health() const {
   using State = Health::State;
-  const bool declines = declines_ && applied_index() != Index{};
   const State state = lacks_machine()  ? State::healing
                       : is_restoring() ? State::restoring
-                      : declines       ? State::unknown
                                        : State::serving;
   const Duration timeout = options_.timing.election_timeout;
   return {state, applied_index(), syncs_.at(now_, writing_since(), timeout),
-          applies_.pace().at(now_, applying_since(), timeout)};
+          applies_.pace().at(now_, applying_since(), timeout), declines_};
 }
 
 // The driver can judge the links to a new membership only after the append that has brought it, and

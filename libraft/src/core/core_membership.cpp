@@ -13,7 +13,7 @@ namespace {
 bool one_more_enlarges_majority(std::size_t voters) { return voters % 2 == 1; }
 
 /// Whether a node reports that it reaches no majority, or will be able to report that only later.
-bool may_lack_majority(const Health& health) { return health.declines() || hides_decline(health); }
+bool may_lack_majority(const Health& health) { return health.declines || hides_decline(health); }
 
 }  // namespace
 
@@ -75,10 +75,10 @@ ChangeWait Core::change_waits_for() const {
   }
   ChangeWait wait;
   const auto declines = [&](NodeId id) {
-    if (id == options_.id) return health().declines();
+    if (id == options_.id) return declines_;
     if (!is_leader()) return false;
     const Progress& peer = leader_state()->peers.at(id);
-    return peer.health.declines() && !peer.is_silent(now_, options_.timing.election_timeout);
+    return peer.health.declines && !peer.is_silent(now_, options_.timing.election_timeout);
   };
   for (const Member& member : current.members) {
     if (member.role != Role::learner || !member.promote || !declines(member.id)) continue;

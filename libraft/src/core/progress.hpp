@@ -53,11 +53,12 @@ class Inflight {
   Instant answered_{};                ///< When the newest left that was answered.
 };
 
-/// Whether this report has no room to say that its node declines to lead: the node restores a
-/// snapshot, heals, or has applied nothing since its start.
+/// Whether this report leaves open that its node declines to lead. A node that restores a snapshot,
+/// heals, or has applied nothing since its start may not have judged its links yet, and in wire
+/// version 4 it cannot say the result.
 inline bool hides_decline(const Health& health) {
-  return !health.has_machine() ||
-         (health.state == Health::State::serving && health.applied == Index{});
+  return !health.declines && (!health.has_machine() || (health.state == Health::State::serving &&
+                                                        health.applied == Index{}));
 }
 
 struct Progress {
@@ -131,7 +132,7 @@ struct Progress {
   Instant has_clients_until{};   ///< It has forwarded a request lately.
 
   Health health;               ///< As it told last.
-  bool has_declined = false;   ///< In its last report that had room for that: see hides_decline().
+  bool has_declined = false;   ///< In its last conclusive report: see hides_decline().
   bool is_lost = false;        ///< Its connection broke, and there is no new one.
   Duration heard_clock{0};     ///< Its own, at its last answer in this session; 0: not known.
   Instant first_answer_due{};  ///< Until then, or its answer, any bytes of its node are contact.

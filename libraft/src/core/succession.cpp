@@ -49,7 +49,7 @@ bool is_last_of_majority(const Outlook& outlook) {
   const auto is_absent = [&](const auto& item) {
     return outlook.membership.is_voter(item.first) && is_silent(item.second, outlook);
   };
-  return outlook.own.declines() && std::ranges::any_of(outlook.peers, is_absent) &&
+  return outlook.own.declines && std::ranges::any_of(outlook.peers, is_absent) &&
          !others_suffice(outlook, [&](const Progress& peer) { return !is_silent(peer, outlook); });
 }
 
@@ -95,8 +95,8 @@ bool has_quicker_machine(const Progress& peer, const Outlook& outlook) {
   // If the leader is stuck applying an entry, require the peer to have applied that entry already.
   // Otherwise the peer may get stuck on it too.
   const Index proof = is_machine_stuck(outlook) ? own.applied.next() : own.applied;
-  return peer.health.state == Health::State::serving && peer.health.applied >= proof &&
-         !is_silent(peer, outlook) &&
+  return peer.health.state == Health::State::serving && !peer.health.declines &&
+         peer.health.applied >= proof && !is_silent(peer, outlook) &&
          is_much_slower(own.apply_delay, peer.health.apply_delay, outlook.election_timeout);
 }
 
@@ -167,7 +167,7 @@ std::optional<Objection::Kind> objection_to(NodeId target, const Outlook& outloo
   const Progress& peer = outlook.peers.at(target);
   if (is_silent(peer, outlook)) return Objection::Kind::target_silent;
   if (!peer.health.has_machine()) return Objection::Kind::target_stateless;
-  if (peer.health.declines()) return Objection::Kind::target_declines;
+  if (peer.health.declines) return Objection::Kind::target_declines;
   if (outlook.own.can_lead() &&
       is_much_slower(lag_of(peer.health), lag_of(outlook.own), outlook.election_timeout)) {
     return Objection::Kind::target_slow;

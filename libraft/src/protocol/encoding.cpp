@@ -19,6 +19,7 @@
 #include "protocol/kinds.hpp"
 #include "protocol/limits.hpp"
 #include "protocol/message.hpp"
+#include "protocol/phrases.hpp"
 #include "protocol/service.hpp"
 #include "util/assert.hpp"
 
@@ -42,6 +43,7 @@ auto fields(Is<Command> auto& of) { return std::tie(of.client, of.sequence, of.b
 auto fields(Is<Entry> auto& of) { return std::tie(of.term, of.index, of.time, of.body); }
 auto fields(Is<HardState> auto& of) { return std::tie(of.term, of.vote, of.commit, of.lease_seen); }
 auto fields(Is<Erasure> auto& of) { return std::tie(of.term, of.last, of.awaited); }
+auto fields(Is<DatedTime> auto& of) { return std::tie(of.term, of.time, of.date); }
 
 auto fields(Is<Member> auto& of) {
   return std::tie(of.id, of.instance, of.address, of.role, of.promote, of.attributes);
@@ -56,18 +58,21 @@ auto fields(Is<MembershipChange> auto& of) {
 auto fields(Is<SnapshotMeta> auto& of) { return std::tie(of.last, of.time, of.membership); }
 auto fields(Is<SnapshotInfo> auto& of) { return std::tie(of.meta, of.bytes, of.crc); }
 
-auto fields(Is<Message> auto& of) { return std::tie(of.from, of.to, of.term, of.body); }
+auto fields(Is<Message> auto& of) { return std::tie(of.from, of.to, of.term, of.body, of.clock); }
 auto fields(Is<LeaderMark> auto& of) {
-  return std::tie(of.session, of.round, of.commit, of.lease_asked);
+  return std::tie(of.session, of.round, of.commit, of.lease_asked, of.time);
 }
-auto fields(Is<PeerMark> auto& of) { return std::tie(of.session, of.round, of.commit, of.is_full); }
+auto fields(Is<PeerMark> auto& of) {
+  return std::tie(of.session, of.round, of.commit, of.is_full, of.health);
+}
 auto fields(Is<Health> auto& of) {
   return std::tie(of.state, of.applied, of.sync_time, of.apply_delay);
 }
 auto fields(Is<PreVoteRequest> auto& of) { return std::tie(of.campaign, of.last, of.voter); }
 auto fields(Is<PreVoteReply> auto& of) { return std::tie(of.campaign, of.granted); }
 auto fields(Is<VoteRequest> auto& of) { return std::tie(of.last, of.forced, of.voter); }
-auto fields(Is<VoteReply> auto& of) { return std::tie(of.granted); }
+auto fields(Is<TimeEstimate> auto& of) { return std::tie(of.source, of.time); }
+auto fields(Is<VoteReply> auto& of) { return std::tie(of.granted, of.estimate); }
 auto fields(Is<AppendRequest> auto& of) { return std::tie(of.mark, of.prev, of.entries); }
 auto fields(Is<AppendAccepted> auto& of) { return std::tie(of.mark, of.match); }
 auto fields(Is<AppendRejected> auto& of) {
@@ -82,14 +87,17 @@ auto fields(Is<Removed> auto& of) { return std::tie(of.membership); }
 auto fields(Is<ServiceMessage> auto& of) { return std::tie(of.from, of.to, of.body); }
 auto fields(Is<RequestId> auto& of) { return std::tie(of.boot, of.number); }
 auto fields(Is<Expiry> auto& of) { return std::tie(of.term, of.at); }
-auto fields(Is<ProposeRequest> auto& of) { return std::tie(of.id, of.command); }
-auto fields(Is<ProposeReply> auto& of) { return std::tie(of.id, of.error, of.entry, of.reply); }
-auto fields(Is<ChangeRequest> auto& of) { return std::tie(of.id, of.change); }
-auto fields(Is<TransferRequest> auto& of) { return std::tie(of.id, of.target); }
-auto fields(Is<ServiceReply> auto& of) {
-  return std::tie(of.id, of.error, of.detail, of.leader, of.leader_address, of.cluster);
+auto fields(Is<ProposeRequest> auto& of) {
+  return std::tie(of.id, of.command, of.machine_version, of.expiry, of.frees_space, of.chain);
 }
-auto fields(Is<JoinRequest> auto& of) { return std::tie(of.id, of.member); }
+auto fields(Is<ProposeReply> auto& of) { return std::tie(of.id, of.error, of.entry, of.reply); }
+auto fields(Is<ChangeRequest> auto& of) { return std::tie(of.id, of.change, of.expiry); }
+auto fields(Is<TransferRequest> auto& of) { return std::tie(of.id, of.target, of.expiry); }
+auto fields(Is<ServiceReply> auto& of) {
+  return std::tie(of.id, of.error, of.detail, of.leader, of.leader_address, of.cluster, of.accepted,
+                  of.term);
+}
+auto fields(Is<JoinRequest> auto& of) { return std::tie(of.id, of.member, of.newest); }
 auto fields(Is<TransferId> auto& of) { return std::tie(of.term, of.session, of.last); }
 auto fields(Is<ChunkRequest> auto& of) { return std::tie(of.transfer, of.offset, of.bytes_max); }
 auto fields(Is<Chunk> auto& of) { return std::tie(of.transfer, of.offset, of.bytes); }
@@ -100,12 +108,12 @@ auto fields(Is<AdmissionRequest> auto& of) { return std::tie(of.id); }
 auto fields(Is<Place> auto& of) { return std::tie(of.node, of.instance, of.boot, of.address); }
 auto fields(Is<PlacesKnown> auto& of) { return std::tie(of.places); }
 auto fields(Is<VersionReply> auto& of) {
-  return std::tie(of.instance, of.newest, of.accepted, of.priority);
+  return std::tie(of.instance, of.newest, of.accepted, of.priority, of.health, of.is_full);
 }
-auto fields(Is<CompareRequest> auto& of) { return std::tie(of.after); }
+auto fields(Is<CompareRequest> auto& of) { return std::tie(of.after, of.trusted); }
 auto fields(Is<DigestRequest> auto& of) { return std::tie(of.index); }
 auto fields(Is<DigestReply> auto& of) {
-  return std::tie(of.index, of.instance, of.state, of.value);
+  return std::tie(of.index, of.instance, of.state, of.value, of.is_copy, of.is_split, of.is_void);
 }
 auto fields(Is<NodeHeartbeat> auto& of) { return std::tie(of.clock); }
 auto fields(Is<SleepRequest> auto& of) { return std::tie(of.term, of.last); }
@@ -122,35 +130,18 @@ auto fields(Is<Refused> auto& of) {
   return std::tie(of.reason, of.group, of.membership, of.detail);
 }
 
-// --- fields that version 2 appends; decoded from version 1, they keep their defaults ---
+// --- fields that later versions append; decoded from an earlier one, they keep their defaults ---
 
 auto fields_of_2(Is<Membership> auto& of) { return std::tie(of.version); }
-auto fields_of_2(Is<Message> auto& of) { return std::tie(of.clock); }
-auto fields_of_2(Is<ProposeRequest> auto& of) {
-  return std::tie(of.machine_version, of.expiry, of.frees_space);
-}
-auto fields_of_2(Is<ChangeRequest, TransferRequest> auto& of) { return std::tie(of.expiry); }
-auto fields_of_2(Is<ServiceReply> auto& of) { return std::tie(of.accepted, of.term); }
 auto fields_of_2(Is<HardState> auto& of) { return std::tie(of.erased); }
-auto fields_of_2(Is<JoinRequest> auto& of) { return std::tie(of.newest); }
 
-// --- fields that version 3 appends ---
+auto fields_of_3(Is<Compare> auto& of) { return std::tie(of.trusted); }
 
-auto fields_of_3(Is<Compare, CompareRequest> auto& of) { return std::tie(of.trusted); }
-auto fields_of_3(Is<PeerMark> auto& of) { return std::tie(of.health); }
-auto fields_of_3(Is<ProposeRequest> auto& of) { return std::tie(of.chain); }
-auto fields_of_3(Is<VersionReply> auto& of) { return std::tie(of.health, of.is_full); }
-auto fields_of_3(Is<DigestReply> auto& of) { return std::tie(of.is_copy, of.is_split, of.is_void); }
-
-// --- fields that version 4 appends ---
-
-auto fields(Is<TimeEstimate> auto& of) { return std::tie(of.source, of.time); }
-auto fields(Is<DatedTime> auto& of) { return std::tie(of.term, of.time, of.date); }
-
-auto fields_of_4(Is<LeaderMark> auto& of) { return std::tie(of.time); }
-auto fields_of_4(Is<VoteReply> auto& of) { return std::tie(of.estimate); }
 auto fields_of_4(Is<HardState> auto& of) { return std::tie(of.dated); }
 auto fields_of_4(Is<SnapshotMeta> auto& of) { return std::tie(of.founding_date); }
+
+auto fields_of_5(Is<Health> auto& of) { return std::tie(of.declines); }
+auto fields_of_5(Is<ProposeReply, ServiceReply, Refused> auto& of) { return std::tie(of.cause); }
 
 /// Calls `visit` with each field that the value has in this version.
 template <class Value, class Visit>
@@ -166,6 +157,28 @@ void for_each_field(Value& value, std::uint32_t version, Visit visit) {
   if constexpr (requires { fields_of_4(value); }) {
     if (version >= 4) std::apply(visit_all, fields_of_4(value));
   }
+  if constexpr (requires { fields_of_5(value); }) {
+    if (version >= 5) std::apply(visit_all, fields_of_5(value));
+  }
+}
+
+// --- how wire version 4 says what version 5 has fields for ---
+
+/// A serving node declines to lead by telling its applied index, and withholding its state.
+static Health as_in_version_4(Health health) {
+  if (health.declines && health.state == Health::State::serving && health.applied != Index{}) {
+    health.state = Health::State::unknown;
+  }
+  return health;
+}
+
+static void complete_from_version_4(Health& health) {
+  health.declines = health.state == Health::State::unknown && health.applied != Index{};
+  if (health.declines) health.state = Health::State::serving;
+}
+
+static void complete_from_version_4(Is<ServiceReply, Refused> auto& refusal) {
+  refusal.cause = cause_in_text(refusal);
 }
 
 // --- values that an older version cannot express ---
@@ -183,18 +196,7 @@ static std::uint32_t version_needed(const SnapshotMeta& meta) {
   return meta.founding_date != Duration{0} ? 4 : 1;
 }
 
-static std::uint32_t version_needed(const Is<Compare, CompareRequest> auto& comparison) {
-  return comparison.trusted ? 3 : 1;
-}
-
-static std::uint32_t version_needed(const ProposeRequest& request) {
-  return request.machine_version > 1 ? 2 : 1;
-}
-
-static std::uint32_t version_needed(const Is<ProposeReply, ServiceReply, ReadReply> auto& reply) {
-  if (reply.error > static_cast<std::uint8_t>(Errc::healing)) return 3;
-  return reply.error > static_cast<std::uint8_t>(Errc::machine_failed) ? 2 : 1;
-}
+static std::uint32_t version_needed(const Compare& compare) { return compare.trusted ? 3 : 1; }
 
 // --- what is valid ---
 
@@ -387,6 +389,10 @@ class Encoder {
     add<EntryPtr>(entries);
   }
 
+  void add(const Health& health) {
+    add<Health>(has(version_, Feature::causes) ? health : as_in_version_4(health));
+  }
+
   void add(const Hello& hello) {
     RAFT_ASSERT(hello.standings.size() <= standings_max);
     add<Hello>(hello);
@@ -461,6 +467,9 @@ class Decoder {
       value = static_cast<Value>(in_.u8());
     } else {
       for_each_field(value, version_, [&](auto& field) { get(field); });
+    }
+    if constexpr (requires { complete_from_version_4(value); }) {
+      if (!has(version_, Feature::causes)) complete_from_version_4(value);
     }
     if constexpr (requires { version_needed(value); }) {
       if (version_needed(value) > version_) in_.fail();

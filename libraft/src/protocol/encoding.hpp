@@ -19,7 +19,7 @@ inline constexpr std::uint64_t term_limit = std::uint64_t{1} << 62;
 ///
 /// `version` is that of libraft's protocol: of the connection, or of the file. Returns the oldest
 /// version that can express the value. If that is above `version`, the bytes lack part of its
-/// meaning and must not be used.
+/// meaning and must not be used. A message has at least the fields of `oldest_wire_version`.
 template <class Value>
 std::uint32_t encode(const Value& value, Bytes& out, std::uint32_t version = 1);
 

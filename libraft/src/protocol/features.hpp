@@ -29,11 +29,13 @@ enum class Feature : std::uint8_t {
   newcomers_apart = 3,
   dates = 4,      ///< The hard state and backups say at which date the log's clock showed a time.
   deadlines = 4,  ///< A state machine that has a deadline is told the time of each no-op.
+  /// On the wire, a refusal has a field for its cause, and a node one for declining to lead.
+  causes = 5,
 };
 
 /// A node refuses a peer that speaks only older wire versions. Stored data and a group's cluster
 /// version may still be older.
-inline constexpr std::uint16_t oldest_wire_version = 3;
+inline constexpr std::uint16_t oldest_wire_version = 4;
 
 /// Whether library version `library` has the feature. Pass the version negotiated for a connection,
 /// or the newest version that a node supports. Version 0 has no features.

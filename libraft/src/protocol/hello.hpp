@@ -6,6 +6,7 @@
 #include <string>
 #include <vector>
 
+#include <libraft/error.hpp>
 #include <libraft/types.hpp>
 
 namespace raft {
@@ -69,6 +70,8 @@ struct Refused {
   GroupId group;       ///< Whose membership says `removed`, `id_taken` or `version`; 0 otherwise.
   Index membership;    ///< The index of that membership; 0 otherwise.
   std::string detail;  ///< One line.
+  /// With wrong_cluster: cluster_exists if both nodes have a cluster. Since version 5.
+  Cause cause = Cause::none;
 
   bool operator==(const Refused&) const = default;
 };

@@ -53,17 +53,17 @@ template <> inline constexpr Kind kind_of<ReadReply>{10};
 template <> inline constexpr Kind kind_of<FoundingRequest>{11};
 template <> inline constexpr Kind kind_of<PlacesKnown>{12};
 // Number 13 is retired.
-template <> inline constexpr Kind kind_of<VersionRequest>{14, 2};
-template <> inline constexpr Kind kind_of<VersionReply>{15, 2};
-template <> inline constexpr Kind kind_of<CompareRequest>{16, 2};
-template <> inline constexpr Kind kind_of<DigestRequest>{17, 2};
-template <> inline constexpr Kind kind_of<DigestReply>{18, 2};
-template <> inline constexpr Kind kind_of<HealRequest>{19, 2};
-template <> inline constexpr Kind kind_of<HealReply>{20, 2};
-template <> inline constexpr Kind kind_of<AdmissionRequest>{21, 2};
-template <> inline constexpr Kind kind_of<NodeHeartbeat>{22, 2};
-template <> inline constexpr Kind kind_of<SleepRequest>{23, 2};
-template <> inline constexpr Kind kind_of<WakeRequest>{24, 2};
+template <> inline constexpr Kind kind_of<VersionRequest>{14};
+template <> inline constexpr Kind kind_of<VersionReply>{15};
+template <> inline constexpr Kind kind_of<CompareRequest>{16};
+template <> inline constexpr Kind kind_of<DigestRequest>{17};
+template <> inline constexpr Kind kind_of<DigestReply>{18};
+template <> inline constexpr Kind kind_of<HealRequest>{19};
+template <> inline constexpr Kind kind_of<HealReply>{20};
+template <> inline constexpr Kind kind_of<AdmissionRequest>{21};
+template <> inline constexpr Kind kind_of<NodeHeartbeat>{22};
+template <> inline constexpr Kind kind_of<SleepRequest>{23};
+template <> inline constexpr Kind kind_of<WakeRequest>{24};
 // clang-format on
 
 }  // namespace raft

@@ -34,12 +34,12 @@ struct LeaderMark {
   ReadRound round;                ///< The newest begun.
   Index commit;                   ///< Never above what the receiver has, or gets with this message.
   Duration lease_asked{0};        ///< The election timeout to be promised; 0: none.
-  std::optional<LogTime> time{};  ///< By the leader's clock, now. Since version 4.
+  std::optional<LogTime> time{};  ///< By the leader's clock, now.
 
   bool operator==(const LeaderMark&) const = default;
 };
 
-/// How well a replica keeps up; see MemberHealth. Since version 3.
+/// How well a replica keeps up; see MemberHealth.
 struct Health {
   enum class State : std::uint8_t { unknown, serving, restoring, healing };
 
@@ -47,12 +47,11 @@ struct Health {
   Index applied{};
   Duration sync_time{0};
   Duration apply_delay{0};
+  bool declines = false;  ///< To lead: it is stopping, or reaches no majority. Since version 5.
 
   /// A member that has reported nothing is taken to have one.
   bool has_machine() const { return state <= State::serving; }
-  /// It is stopping, or reaches no majority. It tells its index and withholds its state.
-  bool declines() const { return state == State::unknown && applied != Index{}; }
-  bool can_lead() const { return has_machine() && !declines(); }
+  bool can_lead() const { return has_machine() && !declines; }
   bool operator==(const Health&) const = default;
 };
 
@@ -107,7 +106,7 @@ struct TimeEstimate {
 
 struct VoteReply {
   bool granted = false;
-  TimeEstimate estimate{};  ///< For the term of the candidate's last entry. Since version 4.
+  TimeEstimate estimate{};  ///< For the term of the candidate's last entry.
 
   bool operator==(const VoteReply&) const = default;
 };
@@ -196,7 +195,7 @@ struct Message {
   NodeId to;
   Term term;  ///< The sender's current term.
   MessageBody body;
-  Duration clock{0};  ///< The sender's, when the message left; 0: not known. Since version 2.
+  Duration clock{0};  ///< The sender's, when the message left; 0: not known.
 };
 
 /// The name of the body's type: "append request".

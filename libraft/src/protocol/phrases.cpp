@@ -8,22 +8,22 @@
 
 namespace raft {
 
-Error error_in(const ServiceReply& reply) {
-  Error error{static_cast<Errc>(reply.error), reply.detail};
-  if (error.code != Errc::conflict) return error;
-  for (const auto& [text, cause] : {std::pair(phrase::belongs_to_cluster, Cause::cluster_exists),
-                                    std::pair(phrase::is_restoring, Cause::member_restoring),
+Cause cause_in_text(const ServiceReply& reply) {
+  if (static_cast<Errc>(reply.error) != Errc::conflict) return Cause::none;
+  for (const auto& [text, cause] : {std::pair(phrase::not_reached, Cause::not_reached),
                                     std::pair(phrase::no_successor, Cause::no_successor),
-                                    std::pair(phrase::not_reached, Cause::not_reached)}) {
-    if (reply.detail.find(text) != std::string::npos) error.cause = cause;
+                                    std::pair(phrase::is_restoring, Cause::member_restoring),
+                                    std::pair(phrase::belongs_to_cluster, Cause::cluster_exists)}) {
+    if (reply.detail.find(text) != std::string::npos) return cause;
   }
-  return error;
+  return Cause::none;
 }
 
-bool is_between_clusters(const Refused& refusal) {
-  return refusal.reason == Refusal::wrong_cluster &&
-         refusal.detail.starts_with(phrase::this_is_cluster) &&
-         !refusal.detail.ends_with(phrase::no_cluster);
+Cause cause_in_text(const Refused& refusal) {
+  const bool both_have_one = refusal.reason == Refusal::wrong_cluster &&
+                             refusal.detail.starts_with(phrase::this_is_cluster) &&
+                             !refusal.detail.ends_with(phrase::no_cluster);
+  return both_have_one ? Cause::cluster_exists : Cause::none;
 }
 
 }  // namespace raft

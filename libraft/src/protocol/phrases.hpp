@@ -1,5 +1,5 @@
-// The texts by which nodes tell each other the cause of a refusal. The wire format has no field for
-// a cause, and nodes of every release search for these texts, so they must not change.
+// Wire version 4 has no field for the cause of a refusal, so its nodes search for these texts. They
+// must not change while this release speaks that version.
 #pragma once
 
 #include <libraft/error.hpp>
@@ -26,10 +26,8 @@ inline constexpr const char* no_cluster = "none";
 
 }  // namespace phrase
 
-/// The error in a peer's reply, with its cause.
-Error error_in(const ServiceReply& reply);
-
-/// Whether both sides of a refused handshake have a cluster, and these differ.
-bool is_between_clusters(const Refused& refusal);
+/// The cause that the text of a peer of version 4 names.
+Cause cause_in_text(const ServiceReply& reply);
+Cause cause_in_text(const Refused& refusal);
 
 }  // namespace raft

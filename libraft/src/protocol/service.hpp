@@ -26,7 +26,7 @@ struct RequestId {
   auto operator<=>(const RequestId&) const = default;
 };
 
-/// The deadline of a forwarded request, by the clock of the leader of `term`. Since version 2.
+/// The deadline of a forwarded request, by the clock of the leader of `term`.
 struct Expiry {
   Term term;  ///< 0: there is none.
   Duration at{0};
@@ -38,11 +38,11 @@ struct Expiry {
 struct ProposeRequest {
   RequestId id;
   Command command;
-  std::uint32_t machine_version = 1;  ///< That the command needs. Since version 2.
+  std::uint32_t machine_version = 1;  ///< That the command needs.
   Expiry expiry{};
-  bool frees_space = false;  ///< Since version 2.
+  bool frees_space = false;
   /// Once a leader has refused a command, it refuses the later ones of that chain. 0: it is in
-  /// none. Since version 3.
+  /// none.
   std::uint64_t chain = 0;
 
   bool operator==(const ProposeRequest&) const = default;
@@ -53,6 +53,7 @@ struct ProposeReply {
   std::uint8_t error = 0;  ///< An Errc; 0: applied.
   EntryId entry;           ///< 0 without an error: it may be applied, but its reply cannot be sent.
   Bytes reply;
+  Cause cause = Cause::none;  ///< Of the error. Since version 5.
 
   bool operator==(const ProposeReply&) const = default;
 };
@@ -97,9 +98,17 @@ struct ServiceReply {
   NodeId leader;               ///< With not_leader: the leader, if known.
   std::string leader_address;  ///< With not_leader: its address.
   ClusterId cluster;           ///< On success of a join.
-  ClusterVersion accepted{};   ///< For a founder: the newest to begin with. Since version 2.
-  Term term{};  ///< For a founder: the sender's, kept of an erased group. Since version 2.
+  ClusterVersion accepted{};   ///< For a founder: the newest to begin with.
+  Term term{};                 ///< For a founder: the sender's, kept of an erased group.
+  Cause cause = Cause::none;   ///< Of the error. Since version 5.
 
+  void refuse(const Error& why) {
+    error = static_cast<std::uint8_t>(why.code);
+    detail = why.detail;
+    cause = why.cause;
+  }
+  /// Precondition: `error` is not 0.
+  Error refusal() const { return {static_cast<Errc>(error), detail, cause}; }
   bool operator==(const ServiceReply&) const = default;
 };
 
@@ -108,7 +117,7 @@ struct ServiceReply {
 struct JoinRequest {
   RequestId id;
   Member member;
-  ClusterVersion newest{};  ///< That the joining node can run. Since version 2.
+  ClusterVersion newest{};  ///< That the joining node can run.
 
   bool operator==(const JoinRequest&) const = default;
 };
@@ -124,7 +133,6 @@ struct FoundingRequest {
 };
 
 /// Asks whether a member may add the receiver to the group. Sent on an `introduce` connection.
-/// Since version 2.
 struct AdmissionRequest {
   RequestId id;
   Hello asker{};  ///< Not sent: the receiver takes it from the connection.
@@ -182,39 +190,39 @@ struct Chunk {
   bool operator==(const Chunk&) const = default;
 };
 
-/// Asks a member which versions it can run in this group. Since version 2.
+/// Asks a member which versions it can run in this group.
 struct VersionRequest {
   bool operator==(const VersionRequest&) const = default;
 };
 
-/// Holds for as long as the connection that it came on. Since version 2.
+/// Holds for as long as the connection that it came on.
 struct VersionReply {
   InstanceId instance;      ///< Of the sender.
   ClusterVersion newest;    ///< That its program can run.
   ClusterVersion accepted;  ///< The newest to which the cluster may be raised.
   std::uint32_t priority = 1;
-  Health health{};       ///< Since version 3.
-  bool is_full = false;  ///< Since version 3.
+  Health health{};
+  bool is_full = false;
 
   bool operator==(const VersionReply&) const = default;
 };
 
-/// Asks the leader for a Compare entry above `after`. Has no answer. Since version 2.
+/// Asks the leader for a Compare entry above `after`. Has no answer.
 struct CompareRequest {
   Index after;
-  NodeId trusted{};  ///< See Compare. Since version 3.
+  NodeId trusted{};  ///< See Compare.
 
   bool operator==(const CompareRequest&) const = default;
 };
 
-/// Asks a member for the digest of its state at a Compare entry. Since version 2.
+/// Asks a member for the digest of its state at a Compare entry.
 struct DigestRequest {
   Index index;
 
   bool operator==(const DigestRequest&) const = default;
 };
 
-/// Not sent before the sender has applied the entry. Since version 2.
+/// Not sent before the sender has applied the entry.
 struct DigestReply {
   enum class State : std::uint8_t {
     hashing = 1,  ///< `value` is the number of bytes so far.
@@ -227,15 +235,15 @@ struct DigestReply {
   InstanceId instance;  ///< Of the sender.
   State state = State::absent;
   std::uint64_t value = 0;
-  bool is_copy = false;   ///< The state is from a peer, and not confirmed yet. Since version 3.
-  bool is_split = false;  ///< The sender knows of a split that is not settled. Since version 3.
-  /// The sender has ended this comparison without the trusted member's digest. Since version 3.
+  bool is_copy = false;   ///< The state is from a peer, and not confirmed yet.
+  bool is_split = false;  ///< The sender knows of a split that is not settled.
+  /// The sender has ended this comparison without the trusted member's digest.
   bool is_void = false;
 
   bool operator==(const DigestReply&) const = default;
 };
 
-/// A damaged replica asks a member for a snapshot that reaches `minimum`. Since version 2.
+/// A damaged replica asks a member for a snapshot that reaches `minimum`.
 struct HealRequest {
   Index minimum;
   Index confirmed_after;  ///< A comparison above this index must have confirmed the member's state.
@@ -244,7 +252,7 @@ struct HealRequest {
 };
 
 /// With neither a refusal nor a snapshot, one is being prepared. Its bytes are fetched with a
-/// TransferId of term 0. Since version 2.
+/// TransferId of term 0.
 struct HealReply {
   std::string refusal;
   std::optional<SnapshotInfo> snapshot;
@@ -259,15 +267,14 @@ struct HealReply {
 };
 
 /// Between two nodes. It stands in for the heartbeats of groups that sleep, and tells a peer that
-/// none of them is held up behind other messages. Since version 2.
+/// none of them is held up behind other messages.
 struct NodeHeartbeat {
   Duration clock{0};  ///< The sender's, as in Message.
 
   bool operator==(const NodeHeartbeat&) const = default;
 };
 
-/// The leader of `term` stops its heartbeats; all entries up to `last` are committed. Since version
-/// 2.
+/// The leader of `term` stops its heartbeats; all entries up to `last` are committed.
 struct SleepRequest {
   Term term;
   Index last;
@@ -275,7 +282,7 @@ struct SleepRequest {
   bool operator==(const SleepRequest&) const = default;
 };
 
-/// The sender does not sleep, so the receiver must not either. Since version 2.
+/// The sender does not sleep, so the receiver must not either.
 struct WakeRequest {
   bool operator==(const WakeRequest&) const = default;
 };

@@ -70,9 +70,6 @@ class Transport {
   virtual void flush() = 0;
 
   virtual bool is_connected(NodeId peer) const = 0;
-  /// The version of libraft's protocol that the control connection uses; 0: there is none. A
-  /// message that needs a newer one ends the connection.
-  virtual std::uint32_t version_with(NodeId peer) const = 0;
   /// Whether the control connection is up and has little to send. What can wait should wait for
   /// that: too much ends the connection.
   virtual bool has_room(NodeId peer) const = 0;

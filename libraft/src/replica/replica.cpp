@@ -21,8 +21,8 @@ std::string in_milliseconds(Duration duration) {
 std::string reason_of(const core::Handover& handover) {
   switch (handover.why) {
     case core::Trouble::no_machine:
-      return handover.health.declines() ? "this node is stopping"
-                                        : "this node's state is being replaced";
+      return handover.health.has_machine() ? "this node is stopping"
+                                           : "this node's state is being replaced";
     case core::Trouble::full_disk:
       return "this node's disk is short of space";
     case core::Trouble::stuck_disk:

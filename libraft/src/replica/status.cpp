@@ -16,7 +16,7 @@ constexpr Duration silent_after = std::chrono::seconds(3);
 using Healths = std::map<NodeId, MemberHealth>;
 
 void add_if_known(Healths& all, NodeId id, const Health& health, bool is_short) {
-  if (health.state == Health::State::unknown && !health.declines()) return;
+  if (health.state == Health::State::unknown) return;
   all[id] = {health.applied,
              health.sync_time,
              health.apply_delay,

@@ -153,7 +153,9 @@ void ConnectionMachine::handle_refused(BytesView payload) {
   if (side_ == Side::listener && !is_established()) {
     return close(Closed::Cause::bad_frame, "a refusal before any hello");
   }
-  std::optional<Refused> refused = decode<Refused>(payload);
+  // A listener refuses without a hello, so only the length tells which version it has agreed on.
+  std::optional<Refused> refused = decode<Refused>(payload, newest_library_version);
+  if (!refused) refused = decode<Refused>(payload);
   if (!refused) return close(Closed::Cause::bad_frame, "a refusal that cannot be read");
   // Logs and documents show it.
   refused->detail = util::printable(refused->detail, refused->detail.size());
@@ -278,7 +280,7 @@ bool ConnectionMachine::queue(FrameType type, GroupId group, const SomeMessage& 
 template <class Greeting>
 void ConnectionMachine::queue_handshake(FrameType type, const Greeting& greeting) {
   const std::size_t start = begin_frame(output_, handshake_version, type, GroupId{});
-  encode(greeting, output_);
+  encode(greeting, output_, version_);
   end_frame(output_, start);
 }
 

@@ -114,8 +114,6 @@ class ConnectionMachine {
   std::size_t queued_bytes() const { return output_.size() + unsent_; }
   bool is_closed() const { return state_ == State::closed; }
   Side side() const { return side_; }
-  /// The version agreed on; 0 until the other side's hello has come.
-  std::uint8_t version() const { return version_; }
   /// The dialler's; known to a listener once it has received the hello.
   Purpose purpose() const { return own_.purpose; }
   /// The other side's hello, once received.

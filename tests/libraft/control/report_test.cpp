@@ -157,7 +157,7 @@ TEST_CASE("a peer without a cluster is no second cluster", "[control][report]") 
     view.groups[0].members[1].state = MemberState::silent;
     view.transport.peers[0] = {{2}, "b:1", false, "we refused it: wrong cluster, " + why};
     view.transport.peers[0].is_of_other_cluster =
-        is_between_clusters({Refusal::wrong_cluster, {}, {}, why});
+        cause_in_text(Refused{Refusal::wrong_cluster, {}, {}, why}) == Cause::cluster_exists;
     const Report report = report_on(view, "d", false);
     CHECK(report.own_trouble.empty());
     return report.text.find(recipe::second_cluster) != std::string::npos;

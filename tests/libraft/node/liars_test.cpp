@@ -178,7 +178,7 @@ TEST_CASE("a dialler of old wire versions is refused, and postpones a bootstrap"
   nodes.open(1);  // At a port that others can know.
   nodes.start(1, group, ::test::bootstrap());
   Hello hello;
-  hello.version_max = 2;
+  hello.version_max = 3;
   hello.node = {2};
   CHECK_FALSE(Liar(nodes, 1, hello).is_welcome());
   const auto status = [&] { return nodes.group(1, group).status(); };

@@ -190,7 +190,7 @@ TEST_CASE("a new command is refused until every member runs its version", "[node
   nodes.start(3, release(2)).value();
   CHECK(nodes.propose(3, "add") == "2 at 1");
   nodes.start(2, release(2)).value();
-  nodes.await_reason(3, "node 1 runs version 1 (libraft 4)");
+  nodes.await_reason(3, "node 1 runs version 1 (libraft 5)");
   CHECK(nodes.propose(2, "double", 2) == "version_too_old");
   CHECK(nodes.propose(3, "double", 2) == "version_too_old");
 
@@ -246,7 +246,7 @@ TEST_CASE("a learner holds the version back too", "[node][upgrade]") {
   nodes.start(2, release(2)).value();
   CHECK(nodes.propose(2, "add") == "2 at 1");
   nodes.start(1, release(2)).value();
-  nodes.await_reason(1, "node 3 runs version 1 (libraft 4)");
+  nodes.await_reason(1, "node 3 runs version 1 (libraft 5)");
   CHECK(nodes.propose(1, "double", 2) == "version_too_old");
 }
 
@@ -257,8 +257,8 @@ TEST_CASE("an old release is refused at its start and when it joins", "[node][up
   nodes.run_until([&] { return nodes[3].machine.number == 2; });
   const auto names_both = [](const raft::Error& why) {
     CHECK(why.code == Errc::newer_format);
-    CHECK_THAT(why.detail, Contains("has version 2 (libraft 4)") &&
-                               Contains("at most version 1 (libraft 4)") && Contains("is intact"));
+    CHECK_THAT(why.detail, Contains("has version 2 (libraft 5)") &&
+                               Contains("at most version 1 (libraft 5)") && Contains("is intact"));
   };
   names_both(nodes.start(3, release(1)).error());
   nodes.start(3, release(2)).value();
@@ -346,7 +346,7 @@ TEST_CASE("snapshots, backups and recovery keep the version", "[node][upgrade]")
   const auto found =
       raft::inspect(nodes.loop().directory(1), raft::MachineKind::is_volatile).value();
   CHECK(found.groups.at({}).snapshots.at(0).version == second);
-  CHECK_THAT(raft::to_string(found), Contains("cluster version 2 (libraft 4)"));
+  CHECK_THAT(raft::to_string(found), Contains("cluster version 2 (libraft 5)"));
   CHECK(nodes.start(1, release(1)).code() == Errc::newer_format);
 }
 
@@ -384,7 +384,7 @@ TEST_CASE("a server names the members that keep a command from running", "[node]
   raft::Server server(options, number);
   CHECK(server.execute_at_version(1, "add") == "1 at 1");
   CHECK_THROWS_WITH(server.execute_at_version(2, "double"),
-                    Contains("node 1 holds version 1 (libraft 4)"));
+                    Contains("node 1 holds version 1 (libraft 5)"));
 }
 
 // The function cannot reach the state.

@@ -6,6 +6,6 @@ raft_test(protocol_test QUICK SOURCES
   equality.cpp
   hostile_bytes_test.cpp
   membership_test.cpp
-  messages_test.cpp version_3_test.cpp version_4_test.cpp
+  messages_test.cpp versions_test.cpp
   random_messages.cpp
   USES raft_protocol raft_util)

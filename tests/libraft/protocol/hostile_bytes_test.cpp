@@ -122,7 +122,7 @@ TEST_CASE("no claimed length or count is believed", "[protocol][hostile]") {
 TEST_CASE("a claimed count beyond the bytes allocates nothing", "[protocol][hostile]") {
   Bytes append;
   encode(Message{{1}, {2}, {3}, AppendRequest{}}, append);
-  for (std::size_t i = append.size() - 4; i < append.size(); ++i) append[i] = '\xff';
+  append.replace(append.size() - sizeof(Duration) - 4, 4, 4, '\xff');
   const LargestAllocation largest;
   CHECK_FALSE(decode<Message>(append));
   CHECK(largest.bytes() == 0);

@@ -147,18 +147,10 @@ TEST_CASE("a place in the log has both a term and an index or neither", "[protoc
 TEST_CASE("an unknown error is refused", "[protocol][encoding]") {
   ServiceMessage message{{1}, {2}, ServiceReply{}};
   auto& reply = std::get<ServiceReply>(message.body);
-  const auto is_read = [&](std::size_t error, std::uint32_t version) {
-    reply.error = static_cast<std::uint8_t>(error);
-    Bytes bytes;
-    encode(message, bytes, version);
-    return decode<ServiceMessage>(bytes, version).has_value();
-  };
-  CHECK(is_read(static_cast<std::size_t>(Errc::machine_failed), 1));
-  CHECK_FALSE(is_read(static_cast<std::size_t>(Errc::version_too_old), 1));
-  CHECK(is_read(static_cast<std::size_t>(Errc::healing), 2));
-  CHECK_FALSE(is_read(errc_count - 1, 2));
-  CHECK(is_read(errc_count - 1, 3));
-  CHECK_FALSE(is_read(errc_count, 2));
+  reply.error = errc_count - 1;
+  CHECK(decode<ServiceMessage>(encoded(message)));
+  reply.error = errc_count;
+  CHECK_FALSE(decode<ServiceMessage>(encoded(message)));
 }
 
 TEST_CASE("an unknown kind is refused", "[protocol][encoding]") {

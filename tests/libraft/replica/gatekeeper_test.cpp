@@ -398,20 +398,20 @@ TEST_CASE("a member of an earlier version is refused once the cluster is raised"
   CHECK_FALSE(members.judge(host, hello));
   for (const NodeId id : members.group.ids()) members.group.node(id).outbox.is_linked = true;
   Replica& judge = members.group.replica(host);
-  REQUIRE(members.group.run_until([&] { return judge.status().version.library == 4; }));
+  REQUIRE(members.group.run_until([&] { return judge.status().version.library == 5; }));
 
   const auto refused = members.gatekeeper.judge(hello, members.identity(host), {&judge});
   REQUIRE(refused);
   CHECK(refused->reason == Refusal::version);
-  CHECK_THAT(refused->detail, Catch::Contains("(libraft 4)") &&
+  CHECK_THAT(refused->detail, Catch::Contains("(libraft 5)") &&
                                   Catch::Contains("libraft version 1") &&
                                   Catch::Contains("is intact"));
   Replica& guest = members.group.replica(hello.node);
   guest.refused(host, *refused);
   CHECK(guest.failure().value_or(Error{}).code == Errc::newer_format);
-  hello.version_max = 3;
-  CHECK(members.judge(host, hello));
   hello.version_max = 4;
+  CHECK(members.judge(host, hello));
+  hello.version_max = 5;
   CHECK_FALSE(members.judge(host, hello));
 
   // It only waits to be added here, and may be a member of another group of this node.

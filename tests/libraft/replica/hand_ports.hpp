@@ -26,9 +26,6 @@ struct HandTransport : Transport {
   void send_bulk(GroupId, const ServiceMessage& message) override { bulk.push_back(message); }
   void flush() override {}
   bool is_connected(NodeId) const override { return is_linked; }
-  std::uint32_t version_with(NodeId) const override {
-    return is_linked ? newest_library_version : 0;
-  }
   bool has_room(NodeId) const override { return true; }
   bool is_proven(NodeId) const override { return proves_all; }
   void disconnect(NodeId peer, const std::string&) override { disconnected.push_back(peer); }

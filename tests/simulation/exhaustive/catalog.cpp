@@ -20,17 +20,6 @@ void add_membership(LogFacts& facts, const Membership& membership) {
   core::for_each_outgoing(membership, [&](NodeId id) { facts.outgoing |= 1u << id.value; });
 }
 
-/// Messages that differ only in a reading of the log's clock have one number, so none may carry it.
-Message without_log_time(Message message) {
-  std::visit(
-      [](auto& body) {
-        if constexpr (requires { body.mark.time; }) body.mark.time.reset();
-        if constexpr (requires { body.estimate; }) body.estimate = {};
-      },
-      message.body);
-  return message;
-}
-
 }  // namespace
 
 // Terms never fall below the one on disk; what is on the way to a node that crashes is lost. So an
@@ -186,7 +175,7 @@ NodeNumber Catalog::number_of(std::shared_ptr<const NodeModel> node, Recipe made
 
 MessageNumber Catalog::number_of(const Message& message) {
   Bytes bytes;
-  encode(message, bytes);
+  encode(without_readings(message), bytes);
   const auto [known, fresh] =
       message_numbers_.try_emplace(std::move(bytes), static_cast<MessageNumber>(messages_.size()));
   if (fresh) {

@@ -46,7 +46,7 @@ class Digest {
     add(std::uint64_t{entries.size()});
     for (const EntryPtr& entry : entries) add(*entry);
   }
-  void add(const Message& message) { encode(message, out_); }
+  void add(const Message& message) { encode(without_readings(message), out_); }
 
   template <class T>
   void add(const std::optional<T>& value) {

@@ -19,6 +19,29 @@ namespace raft::exhaustive {
 
 using test::Violation;
 
+/// Messages that differ only in a reading of the log's clock have one number, so none may carry it.
+inline Message without_log_time(Message message) {
+  std::visit(
+      [](auto& body) {
+        if constexpr (requires { body.mark.time; }) body.mark.time.reset();
+        if constexpr (requires { body.estimate; }) body.estimate = {};
+      },
+      message.body);
+  return message;
+}
+
+/// What tells a message from others: neither a clock nor its sender's health does.
+inline Message without_readings(const Message& message) {
+  Message bare = without_log_time(message);
+  bare.clock = {};
+  std::visit(
+      [](auto& body) {
+        if constexpr (requires { body.mark.health; }) body.mark.health = {};
+      },
+      bare.body);
+  return bare;
+}
+
 /// All that can happen to a node. The argument is a message's number, a count of batches, the
 /// ordinal of a command, a peer's id, or a Read.
 enum class InputKind : std::uint8_t {

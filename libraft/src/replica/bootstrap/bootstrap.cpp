@@ -306,7 +306,7 @@ void Bootstrap::answered_claim(const Introduction& introduction) {
   // - `conflict`, during a bootstrap: this node is not a member of the peer's cluster. Yet that
   //   cluster tries to reach this node, so creating a new cluster here is probably a mistake.
   if (error == Errc::id_taken || (gathering_ && error == Errc::conflict)) {
-    return start_.fail(error_in(reply));
+    return start_.fail(reply.refusal());
   }
   if (!gathering_) return;
   // If the peer replied that this node is not a member, this node has already failed above. The
@@ -355,9 +355,10 @@ Result<void> Bootstrap::answer(const FoundingRequest& request, NodeId from, cons
                               ? committed.find(from)
                               : core.membership().membership->find(from);
     if (named == nullptr) {
-      return Error{Errc::conflict, own + phrase::belongs_to_cluster + to_string(identity->cluster) +
-                                       ", of which " + other +
-                                       " is no member: it may join that, but not create another"};
+      return Error{Errc::conflict,
+                   own + phrase::belongs_to_cluster + to_string(identity->cluster) + ", of which " +
+                       other + " is no member: it may join that, but not create another",
+                   Cause::cluster_exists};
     }
     if (named->instance != request.instance) return Error{Errc::id_taken, id_is_taken(*named)};
     if (!is_from_founder) return {};

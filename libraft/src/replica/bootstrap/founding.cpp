@@ -98,7 +98,7 @@ Joiner::Outcome Joiner::answered(const Result<ServiceReply>& reply, Instant now)
     not_before_ = now + pause_between_tries;
     return Joined{reply->cluster};
   }
-  const auto [code, detail, cause] = reply ? error_in(*reply) : reply.error();
+  const auto [code, detail, cause] = reply ? reply->refusal() : reply.error();
   last_answer_ = detail.empty() ? message(code) : detail;
   if (code == Errc::id_taken || code == Errc::invalid_argument || code == Errc::newer_format) {
     return Error{code, last_answer_};
@@ -184,7 +184,7 @@ Result<void> Gathering::judge(const Introduction& introduction, ClusterId own) {
                      " instead of node " + to_string(asked.id)};
   }
   if (introduction.reply && introduction.reply->error != 0) {
-    return error_in(*introduction.reply);
+    return introduction.reply->refusal();
   }
   // The cluster may be founded already when another node than the founder hears of it.
   if (!is_founder()) return {};

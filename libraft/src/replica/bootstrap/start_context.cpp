@@ -32,10 +32,7 @@ void StartContext::respond(Reply& reply, NodeId to, RequestId id, const Result<v
                            ServiceReply answer) const {
   if (!reply) return;
   answer.id = id;
-  if (!result) {
-    answer.error = static_cast<std::uint8_t>(result.code());
-    answer.detail = result.error().detail;
-  }
+  if (!result) answer.refuse(result.error());
   reply(ServiceMessage{identity()->node, to, std::move(answer)});
 }
 

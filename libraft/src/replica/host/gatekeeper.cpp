@@ -138,7 +138,8 @@ std::optional<Refused> Gatekeeper::judge(const Hello& hello, const storage::Iden
                    {},
                    {},
                    phrase::this_is_cluster + to_string(own.cluster) + ", not " +
-                       (hello.cluster ? to_string(hello.cluster) : phrase::no_cluster)};
+                       (hello.cluster ? to_string(hello.cluster) : phrase::no_cluster),
+                   hello.cluster ? Cause::cluster_exists : Cause::none};
   }
   const auto found = seen_.find({hello.node, hello.instance});
   const Seen seen = found == seen_.end() ? Seen{} : found->second;

@@ -84,7 +84,8 @@ void admit_joiner(const StartContext& start, ServiceMessage message, Reply reply
               if (why.empty()) return replica.receive(std::move(message), std::move(reply));
               start.respond(reply, message.from, std::get<JoinRequest>(message.body).id,
                             Error{Errc::conflict,
-                                  "node " + to_string(newcomer.id) + phrase::not_reached + why});
+                                  "node " + to_string(newcomer.id) + phrase::not_reached + why,
+                                  Cause::not_reached});
             });
 }
 

@@ -43,6 +43,7 @@ void Forwarded::received(NodeId from, ProposeRequest request) {
     ProposeReply reply;
     reply.id = id;
     reply.error = error_in(result);
+    if (!result) reply.cause = result.error().cause;
     if (result && result->reply.size() > content_bytes_max) {
       // The command was applied, but its reply does not fit into a message. Report unknown_outcome
       // rather than an error that invites a retry, which would not help.
@@ -133,8 +134,7 @@ Done Forwarded::answer_with(NodeId to, RequestId id, Reply reply) {
     ServiceReply answer;
     answer.id = id;
     if (!result) {
-      answer.error = static_cast<std::uint8_t>(result.code());
-      answer.detail = result.error().detail;
+      answer.refuse(result.error());
       if (!context_.has_failed()) answer.leader = core_.leader_at_hand();
       if (const Member* member = core_.membership().membership->find(answer.leader)) {
         answer.leader_address = member->address;

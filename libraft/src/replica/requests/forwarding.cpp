@@ -2,7 +2,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "protocol/phrases.hpp"
 #include "replica/requests/requests.hpp"
 
 namespace raft::replica {
@@ -183,7 +182,7 @@ void Requests::received(NodeId from, ProposeReply reply) {
     return answer(*ticket, Error{error, "the state machine of node " + to_string(from) +
                                             ", the leader, does not know the command"});
   }
-  if (reply.error != 0) return refused(*ticket, {error, {}});
+  if (reply.error != 0) return refused(*ticket, {error, {}, reply.cause});
   if (reply.entry.index == Index{}) {
     ask_again_at_ = sleep_.now() + context_.options.timing.heartbeat;
     return lost(*ticket, "the leader has lost the reply, or had no room to send it");
@@ -205,7 +204,7 @@ void Requests::received(NodeId from, ServiceReply reply) {
   const auto ticket = answered_by<Change, Transfer>(from, reply.id);
   if (!ticket) return;
   if (reply.error == 0) return answer(*ticket, Applied{});
-  refused(*ticket, error_in(reply));
+  refused(*ticket, reply.refusal());
 }
 
 // --- requests that are sent again ---

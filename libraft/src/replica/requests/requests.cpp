@@ -302,9 +302,6 @@ void Requests::begin(Ticket ticket, Change& change) {
 
 void Requests::begin(Ticket ticket, Transfer& transfer) {
   const Instant now = sleep_.now();
-  // A successor that runs library version 3 continues from the time of the last entry.
-  if (transfer.target != core_.id() && core_.has_space() && !context_.shortage())
-    core_.record_time(now);
   const Result<NodeId> successor = core_.transfer_leadership(transfer.target, now);
   if (!successor) return refused(ticket, successor.error());
   if (*successor == core_.id()) return answer(ticket, Applied{});

@@ -81,7 +81,6 @@ class Connection : public std::enable_shared_from_this<Connection> {
 
   bool is_established() const { return machine_.is_established(); }
   bool has_room() const { return machine_.has_room(); }
-  std::uint8_t version() const { return machine_.version(); }
   Side side() const { return machine_.side(); }
   /// The other node: the one dialled, or the one named in the hello; 0 while unknown.
   NodeId node() const;

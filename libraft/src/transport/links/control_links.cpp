@@ -385,10 +385,6 @@ bool ControlLinks::is_connected(NodeId node) const {
   return found != peers_.end() && found->second.link && found->second.link->is_established();
 }
 
-std::uint32_t ControlLinks::version_with(NodeId node) const {
-  return is_connected(node) ? peers_.at(node).link->version() : 0;
-}
-
 bool ControlLinks::has_room(NodeId node) const {
   return is_connected(node) && peers_.at(node).link->has_room();
 }

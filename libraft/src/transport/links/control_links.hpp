@@ -47,7 +47,6 @@ class ControlLinks final : public Connection::Owner {
   void disconnect(const Connection& link, const std::string& why);
 
   bool is_connected(NodeId node) const;
-  std::uint32_t version_with(NodeId node) const;
   bool has_room(NodeId node) const;
   /// Notes the address in a peer's hello. The peer is dialled there and at its address in
   /// set_peers() in turn, and existing links stay: so a false address costs only a few attempts.

@@ -2,8 +2,6 @@
 
 #include <utility>
 
-#include "protocol/phrases.hpp"
-
 namespace raft::wire {
 namespace {
 
@@ -48,7 +46,7 @@ bool Ending::is_refusal() const {
 }
 
 bool Ending::is_between_clusters() const {
-  return verdict && verdict->refused && raft::is_between_clusters(*verdict->refused);
+  return verdict && verdict->refused && verdict->refused->cause == Cause::cluster_exists;
 }
 
 const Refused* Ending::refused_by_peer() const {

@@ -4,7 +4,6 @@
 #include <utility>
 #include <variant>
 
-#include "protocol/kinds.hpp"
 #include "util/assert.hpp"
 
 namespace raft::wire {
@@ -102,10 +101,7 @@ void Introductions::established(Connection& connection) {
   control_.heard(*connection.peer());
   const auto attempt = attempt_of(connection);
   const std::optional<ServiceBody>& request = attempt->second.request;
-  const auto since = []<class Body>(const Body&) { return kind_of<Body>.since; };
-  if (!request || std::visit(since, *request) > connection.version()) {
-    return finish(attempt, Introduction{*connection.peer(), std::nullopt});
-  }
+  if (!request) return finish(attempt, Introduction{*connection.peer(), std::nullopt});
   connection.send(attempt->second.group,
                   ServiceMessage{environment_.own(), connection.node(), *request});
   connection.flush();

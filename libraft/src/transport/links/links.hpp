@@ -37,7 +37,6 @@ class Links : public Transport {
   void send_bulk(GroupId group, const ServiceMessage& message) override;
   void flush() override;
   bool is_connected(NodeId peer) const override { return control_.is_connected(peer); }
-  std::uint32_t version_with(NodeId peer) const override { return control_.version_with(peer); }
   bool has_room(NodeId peer) const override { return control_.has_room(peer); }
   bool is_proven(NodeId peer) const override { return control_.is_proven(peer); }
   void disconnect(NodeId peer, const std::string& why) override;
