@@ -367,7 +367,7 @@ raft::Session Call::session(const std::vector<std::string>& used) const {
       raft::parse_number(text.substr(std::min(text.size(), colon + 1))).value_or(0);
   const bool is_counted = !is_quoted && sequence > 0 && sequence <= sequence_max;
   if (!is_counted || colon == 0 || colon > client_bytes_max) {
-    return {derived_client(used, "key", text), 1};
+    return raft::Session::single(derived_client(used, "key", text));
   }
   const std::string_view name = text.substr(0, colon);
   return {permit.prefixes.empty() ? Bytes(name) : derived_client(permit.prefixes, "name", name),

@@ -32,7 +32,8 @@ Problem problem_of(raft::Errc error, const Attempt& attempt) {
       return unknown_outcome(attempt);
     case Errc::session_expired:
       return {ProblemCode::session_expired,
-              "this Idempotency-Key is below the window, or its client is not known; take another "
+              "this Idempotency-Key is below the window, counts from 1 again, or its client is not "
+              "known; take another "
               "name and count from 1. Put quotes around a key that only looks like CLIENT:SEQUENCE",
               Effect::unknown};
     case Errc::conflict:

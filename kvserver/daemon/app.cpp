@@ -283,7 +283,7 @@ class App {
       if (member.id == options_.node) member.attributes = options.attributes;
     }
     options.machine_version = machine_version;
-    // The cache's versions 4 and 5 came with libraft's versions 3 and 4.
+    // The cache's versions 4 to 6 came with libraft's versions 3 to 5.
     if (const auto held = options_.hold_version) {
       options.hold_version = {std::min(*held - 1, raft::newest_library_version), *held};
     }

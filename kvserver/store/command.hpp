@@ -19,7 +19,7 @@ using raft::BytesView;
 using raft::Index;
 
 /// The newest version of the state machine that this program runs. It runs all earlier ones too.
-inline constexpr std::uint32_t machine_version = 5;
+inline constexpr std::uint32_t machine_version = 6;
 /// The first version that takes clients' writes. Earlier ones are only replayed from stored logs.
 inline constexpr std::uint32_t writable_version = 4;
 /// The first version that has pins, Operation::keeps_ttl and Machine::on_time().

@@ -59,6 +59,7 @@ enum class Cause : std::uint8_t {
   no_digest,         ///< conflict: the member that is to be trusted has no state of its own.
   state_differs,     ///< corrupt: a comparison has found this replica's state wrong.
   no_space,          ///< storage_full, storage_failed: the disk or the quota is full.
+  sessions_full,     ///< busy: the group has no room to remember another Session::single().
 };
 
 /// An error. Programs decide by `code` and `cause`.

@@ -44,15 +44,19 @@ struct LogPage {
 
 /// The client and number of a request: it is executed once, however often it is proposed, and each
 /// attempt gets the same reply. A client may have up to 64 requests under way, but number 1 must be
-/// answered before it sends number 2.
+/// answered before it sends number 2. After a higher number, number 1 is `session_expired`.
 ///
-/// That holds while the client is remembered: until it has been silent for an hour of the log's
-/// clock, or until more than 65,536 other clients have been heard from since. Afterwards its
-/// requests are `session_expired`, except for number 1: that one begins a new session, and so is
-/// executed again. Stop retrying it, or take a new name, in less than an hour.
+/// That holds while the client is remembered: until it has been silent for an hour in which the
+/// group had a leader, or until 65,536 other clients of its kind have been heard from since. The
+/// kinds are single requests, clients that have only sent number 1, and the others. A forgotten
+/// client's requests are `session_expired`, except for number 1 and a single request: these begin a
+/// new session, and so are executed again.
 ///
-/// From version 3 of the library on, clients that have only sent number 1 are counted apart from
-/// the others, so that a flood of them ends no other session.
+/// For the first two kinds, the limit of 65,536 spares those of the last 30 seconds, up to 400,000
+/// together. Beyond that, a new single request gets `busy`, and a new number 1 takes the place of
+/// an earlier number 1.
+///
+/// All of this needs version 5 of the library.
 ///
 /// The replies of all clients may take 256 MiB. Beyond that the largest are dropped, and a
 /// repetition of such a request ends with `unknown_outcome` without being executed. A cluster of
@@ -62,6 +66,12 @@ struct LogPage {
 struct Session {
   Session() = default;
   Session(Bytes name, std::uint64_t number) : client(std::move(name)), sequence(number) {}
+
+  /// For the only request of a name, such as a UUID. No load makes the group forget it within 30
+  /// seconds.
+  static Session single(Bytes name) { return {std::move(name), single_number}; }
+  /// Stands for such a request. No counter gets this far, and no release has given it a meaning.
+  static constexpr std::uint64_t single_number = 0xd3c1'7a05'9e42'b6f1;
 
   Bytes client;                ///< 1 to 64 bytes. Draw a new name whenever you count from 1.
   std::uint64_t sequence = 0;  ///< From 1, each request one higher.

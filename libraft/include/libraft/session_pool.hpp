@@ -10,14 +10,18 @@
 
 namespace raft {
 
-/// Each session has one request under way at a time, and then serves the next. One thread at a
-/// time. A session belongs to one group, so keep one pool for each group.
+/// Each session has one request under way at a time, and then serves the next. So the group keeps
+/// only its last reply. One thread at a time. A session belongs to one group, so keep one pool for
+/// each group.
 class SessionPool {
  public:
   using Clock = std::chrono::steady_clock;
 
-  /// No other pool, of this process or another one, gives the same names. They begin with a zero
-  /// byte, so that clients who choose names from text never meet them.
+  /// The group knows a pool's sessions by this start of their names. Text has no zero byte, so
+  /// clients that choose their own names never meet it.
+  static constexpr BytesView name_prefix{"\0pool/", 6};
+
+  /// No other pool, of this process or another one, gives the same names.
   SessionPool();
   /// For names that must be the same in each run. No other pool of the cluster may ever get the
   /// same `name`, which has at most 40 bytes.

@@ -41,7 +41,7 @@ void CommittedLog::append(const Entry& entry, Place place, Term by, MembershipPt
     if (command->client.empty()) {
       ++added.plain;
     } else {
-      added.session = Fingerprint().mix(command->client).mix(command->sequence).value();
+      added.session = Fingerprint().mix(command->client).mix(command->number()).value();
     }
     commands_.emplace(added.command, entry.index);
   }

@@ -42,7 +42,7 @@ std::uint64_t fingerprint(const Entry& entry) {
 }
 
 std::uint64_t fingerprint(const Command& command) {
-  return Fingerprint().mix(command.client).mix(command.sequence).mix(command.bytes).value();
+  return Fingerprint().mix(command.client).mix(command.number()).mix(command.bytes).value();
 }
 
 }  // namespace raft::sim

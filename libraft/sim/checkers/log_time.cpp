@@ -30,6 +30,18 @@ std::int64_t fastest_rate(const World& world) {
   return rate;
 }
 
+/// Whether no node's date or monotonic clock has been unset or has jumped, except by an outage.
+bool are_dates_right(const World& world) {
+  const auto is_outage = [&](const Step& jump) {
+    return std::ranges::count(world.outages(), jump) > 0;
+  };
+  return std::ranges::all_of(world.ids(), [&](NodeId id) {
+    const Node& node = world.node(id);
+    return node.wall.steps.empty() && node.wall.unset_until == Duration{0} &&
+           std::ranges::all_of(node.jumps, is_outage);
+  });
+}
+
 LogTime plus(LogTime time, Duration more) { return {time.since_founding + more}; }
 
 std::string in_seconds(LogTime time) {
@@ -44,6 +56,7 @@ void LogTimeChecks::life_begins(const Watched& of) {
   node.newest.clear();
   node.ranges.clear();  // A vote may not have reached the disk.
   node.dated_at_start = dated == of.core.log().last().term ? dated : Term{};
+  node.has_stored_date = dated != Term{};
   node.ticked_since_step = {};
   node.date_read_at = of.world.now();
   node.last_time = of.core.log().last_time();
@@ -79,7 +92,7 @@ void LogTimeChecks::after_receive(const Watched& of, const Message& message) {
       core.is_leader() || (candidate != nullptr && candidate->votes.contains(message.from));
   if (reply != nullptr && reply->granted && node.expects_vote && is_counted) {
     if (std::exchange(node.campaign, core.term()) != core.term()) node.votes.clear();
-    node.votes.emplace_back(reply->estimate, core.now());
+    node.votes.push_back({message.from, reply->estimate, core.now()});
   }
   stepped(of);
 }
@@ -87,6 +100,7 @@ void LogTimeChecks::after_receive(const Watched& of, const Message& message) {
 void LogTimeChecks::heard(const Watched& of, Term term, LogTime time) {
   Witness& node = nodes_[of.core.id()];
   const Reading reading{time, of.core.now(), of.world.now()};
+  node.heard_in[term] = of.world.node(of.core.id()).host_boots;
   node.date_read_before.try_emplace(term, node.date_read_at);
   Reading& newest = node.newest.try_emplace(term, reading).first->second;
   if (time >= newest.time) newest = reading;
@@ -94,30 +108,41 @@ void LogTimeChecks::heard(const Watched& of, Term term, LogTime time) {
   if (time < plus(delayed.time, reading.own - delayed.own)) delayed = reading;
 }
 
-// The estimate may be ahead of true time only by the drift and the jumps of two monotonic clocks,
-// and by steps of the date that the node could not store. It lags by no more than a message did.
+// An estimate may be ahead of a clock that the node has heard only by the drift and the jumps of
+// two monotonic clocks, and by steps of the date that the node could not store. It lags by no more
+// than a message did. A later term's clock can stand in for `term`'s, and an earlier one's only as
+// dated.
 LogTimeChecks::Range LogTimeChecks::range_of(const Watched& of, Term term) const {
   const Node& host = of.world.node(of.core.id());
   const Witness& node = nodes_.at(host.id);
-  const auto delayed = node.most_delayed.find(term);
-  if (delayed == node.most_delayed.end()) return {};
-  const auto& [leader, start] = starts_.at(term);
-  const Duration passed = (of.world.now() - start.truth) / 1000 * fastest_rate(of.world);
-  const LogTime high =
-      plus(start.time, passed + clock_rounding + forward_since(host.jumps, start.truth) +
-                           forward_since(of.world.node(leader).jumps, start.truth));
-  if (const auto newest = node.newest.find(term); newest != node.newest.end()) {
-    return {Source::monotonic, plus(newest->second.time, of.core.now() - newest->second.own), high};
-  }
   // A directory that was rolled back may have a date from before any step.
   const auto steps = std::span(host.wall.steps).subspan(host.is_lost ? 0 : node.steps_stored);
-  // A node reads its date only at a tick, so it may store a new term's time with an outdated one.
-  const Duration unseen_since = std::min(start.truth, node.date_read_before.at(term));
-  Range range{Source::dated, {}, plus(high, forward_since(steps, unseen_since))};
-  if (node.dated_at_start == term && host.wall.steps.empty() &&
-      host.wall.unset_until == Duration{0}) {
-    const Duration since = of.core.now() - delayed->second.own;
-    range.low = plus(delayed->second.time, since - core::date_tolerance - clock_rounding);
+  Range range;
+  LogTime lowest{Duration::max()};
+  for (const auto& [heard, delayed] : node.most_delayed) {
+    const auto& [leader, start] = starts_.at(heard);
+    const Duration passed = (of.world.now() - start.truth) / 1000 * fastest_rate(of.world);
+    const LogTime high =
+        plus(start.time, passed + clock_rounding + forward_since(host.jumps, start.truth) +
+                             forward_since(of.world.node(leader).jumps, start.truth));
+    // A node reads its date only at a tick, so it may store a new term's time with an outdated one.
+    const Duration unseen_since = std::min(start.truth, node.date_read_before.at(heard));
+    range.dated_high = std::max(range.dated_high, plus(high, forward_since(steps, unseen_since)));
+    range.best = std::max(range.best, Source::dated);
+    if (heard < term) continue;
+    lowest = std::min(lowest, plus(delayed.time, of.core.now() - delayed.own));
+    if (node.heard_in.at(heard) != host.host_boots) continue;
+    range.best = Source::monotonic;
+    range.monotonic_high = std::max(range.monotonic_high, high);
+    if (const auto newest = node.newest.find(heard); heard == term && newest != node.newest.end()) {
+      const LogTime low = plus(newest->second.time, of.core.now() - newest->second.own);
+      return {Source::monotonic, Source::monotonic, low, high};
+    }
+  }
+  if (node.dated_at_start == term && lowest != LogTime{Duration::max()} &&
+      host.wall.steps.empty() && host.wall.unset_until == Duration{0}) {
+    range.worst = Source::dated;
+    range.low = plus(lowest, -core::date_tolerance - clock_rounding);
   }
   return range;
 }
@@ -129,16 +154,16 @@ void LogTimeChecks::sends(const Watched& of, const Message& message) {
   const Range& range = nodes_.at(of.core.id()).ranges[message.term];
   const auto& [source, time] = reply->estimate;
   const std::string voter = node_name(of.core.id()) + " tells its candidate ";
-  if (source > range.source) {
+  if (source > range.best) {
     of.world.violated(of.group, "L8", voter + "a time that it has not heard in the last term");
-  } else if (source != Source::none && time > range.high) {
-    of.world.violated(
-        of.group, "L8",
-        voter + in_seconds(time) + ", but at most " + in_seconds(range.high) + " can have passed");
-  } else if (range.low && (source < range.source || time < *range.low)) {
+  } else if (source != Source::none && time > range.high(source)) {
+    of.world.violated(of.group, "L8",
+                      voter + in_seconds(time) + ", but at most " + in_seconds(range.high(source)) +
+                          " can have passed");
+  } else if (source < range.worst || (range.worst != Source::none && time < range.low)) {
     of.world.violated(
         of.group, "L9",
-        voter + in_seconds(time) + ", but knows that it is at least " + in_seconds(*range.low));
+        voter + in_seconds(time) + ", but knows that it is at least " + in_seconds(range.low));
   }
 }
 
@@ -154,16 +179,18 @@ void LogTimeChecks::stepped(const Watched& of) {
   heard(of, of.core.term(), of.core.log_time(of.core.now()));
 }
 
-// The leader's own estimate is not visible, so the rule is applied to both ends of its range.
+// The leader's own estimate is not visible, so the rule is applied to the ends of its range.
 void LogTimeChecks::check_election(const Watched& of) {
   const core::Core& core = of.core;
   const core::Leader& leader = *core.leader_state();
   Witness& node = nodes_[core.id()];
   if (node.campaign != core.term()) node.votes.clear();
-  const Range own = range_of(of, core.log().term_at(leader.term_start.prev()).value_or(Term{}));
+  const Term last_term = core.log().term_at(leader.term_start.prev()).value_or(Term{});
+  check_promise(of, last_term);
+  const Range own = range_of(of, last_term);
   const auto by_rule = [&](TimeEstimate own_estimate) {
     std::map<Source, LogTime> least{{own_estimate.source, own_estimate.time}};
-    for (const auto& [estimate, at] : node.votes) {
+    for (const auto& [voter, estimate, at] : node.votes) {
       const LogTime time = plus(estimate.time, leader.clock_at_start - at);
       LogTime& known = least.try_emplace(estimate.source, time).first->second;
       known = std::min(known, time);
@@ -174,9 +201,13 @@ void LogTimeChecks::check_election(const Watched& of) {
     return std::clamp(least[Source::dated], last, plus(last, std::chrono::days(365)));
   };
   const Duration since_election = core.now() - leader.clock_at_start;
-  const LogTime high = by_rule({own.source, own.high});
-  const LogTime low =
-      by_rule(own.low ? TimeEstimate{own.source, plus(*own.low, -since_election)} : TimeEstimate{});
+  LogTime high{};
+  LogTime low{Duration::max()};
+  for (const Source source : {Source::none, Source::dated, Source::monotonic}) {
+    if (source < own.worst || source > own.best) continue;
+    high = std::max(high, by_rule({source, own.high(source)}));
+    low = std::min(low, by_rule({source, plus(own.low, -since_election)}));
+  }
   if (leader.time_at_start < low || leader.time_at_start > high) {
     of.world.violated(of.group, "L10",
                       node_name(core.id()) + " continues the log's clock at " +
@@ -184,6 +215,36 @@ void LogTimeChecks::check_election(const Watched& of) {
                           in_seconds(low) + " to " + in_seconds(high));
   }
   if (leader.added_by_dates > Duration{0}) of.world.effects().reach("dates advance the clock");
+}
+
+// With right dates, the log's clock is never ahead of true time, and has every outage. An election
+// may lose a message's delay, so the time outside of outages is not demanded.
+void LogTimeChecks::check_promise(const Watched& of, Term last_term) {
+  const World& world = of.world;
+  const Witness& node = nodes_.at(of.core.id());
+  // Only a node that has not taken part in the group yet has never stored a date.
+  const auto is_new = [&](const Vote& vote) { return !nodes_.at(vote.voter).has_stored_date; };
+  if (!node.has_stored_date || std::ranges::any_of(node.votes, is_new)) {
+    outages_count_from_ = world.now();
+  }
+  const auto before = starts_.find(last_term);
+  if (before == starts_.end() || !are_dates_right(world)) return;
+  const Reading& start = before->second.reading;
+  const Duration passed = (world.now() - start.truth) / 1000 * fastest_rate(world);
+  const LogTime high =
+      plus(start.time, passed + clock_rounding + forward_since(world.outages(), start.truth));
+  const Duration down = forward_since(world.outages(), std::max(start.truth, outages_count_from_));
+  const LogTime time = of.core.leader_state()->time_at_start;
+  const std::string leader =
+      node_name(of.core.id()) + " continues the log's clock at " + in_seconds(time);
+  if (time > high) {
+    of.world.violated(of.group, "L11", leader + ", but it is at most " + in_seconds(high));
+  } else if (time < plus(start.time, down - world.now())) {
+    of.world.violated(of.group, "L11",
+                      leader + ", without the outage of " + in_seconds({down}) + " since " +
+                          in_seconds(start.time));
+  }
+  if (down > Duration{0}) of.world.effects().reach("an outage counts");
 }
 
 void LogTimeChecks::ticked(const Watched& of, const replica::Replica& replica) {

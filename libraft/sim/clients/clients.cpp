@@ -4,6 +4,7 @@
 #include <memory>
 #include <utility>
 
+#include <libraft/session_pool.hpp>
 #include "replica/machine/guarded.hpp"
 #include "sim/faults/releases.hpp"
 #include "sim/world/digest.hpp"
@@ -25,6 +26,7 @@ constexpr Duration busy_pause_max = milliseconds(4);
 // keeps.
 constexpr std::uint64_t skipped_percent = 2;
 constexpr std::uint64_t skipped_max = 100;
+constexpr std::uint64_t single_every = 5;
 
 /// A leader knows the deadline of a forwarded command only as exactly as the clocks run.
 bool keeps_deadlines(const Profile& profile) {
@@ -64,9 +66,10 @@ void Clients::start(std::uint64_t operations) {
   }
 }
 
-/// The next session has another name and counts from 1.
+/// The next session has another name and counts from 1. Some names are like those of a pool.
 void Clients::end_session(Client& client) {
-  client.session = "c" + std::to_string(client.number);
+  const BytesView kind = client.number % 3 == 0 ? SessionPool::name_prefix : "c";
+  client.session = Bytes(kind) + std::to_string(client.number);
   client.sequence = 0;
 }
 
@@ -148,7 +151,10 @@ void Clients::begin_write(std::size_t at) {
   const std::optional<Bytes> follow_up = std::exchange(client.follow_up, std::nullopt);
   write.command = follow_up ? Command{{}, 0, *follow_up} : fresh_command();
   write.request = ++last_request_;
-  if (!client.session.empty()) {
+  if (!client.session.empty() && write.request % single_every == 0) {
+    write.command.client = "r" + std::to_string(write.request);
+    write.command.sequence = Session::single_number;
+  } else if (!client.session.empty()) {
     write.command.client = client.session;
     const bool skips = client.sequence > 0 && chance(skipped_percent);
     client.sequence += skips ? random_.between(2, skipped_max) : 1;

@@ -72,7 +72,10 @@ enum class ActionKind : std::uint8_t {
   slow_down,
   step_date,   ///< `node`, `amount` ms ahead; with an odd `other`, back.
   unset_date,  ///< `node`, for `amount` ms.
-  count_       ///< Not an action.
+  /// All nodes go down in turn, from `node` on, and come back in another order after `amount`
+  /// minutes. Those with a bit in `other` stop in order, and the others crash.
+  outage,
+  count_  ///< Not an action.
 };
 
 struct Action {

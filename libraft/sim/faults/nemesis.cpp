@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "protocol/features.hpp"
 #include "sim/faults/damage.hpp"
 #include "sim/faults/slowness.hpp"
 
@@ -43,8 +44,10 @@ void Nemesis::entered(NodeId node, GroupId group, Phase phase) {
   world_.events().from_outside(delay, [this, action, group] { perform(action, group); });
 }
 
+bool Nemesis::may_strike() const { return !has_stopped_ && world_.now() >= truce_until_; }
+
 void Nemesis::perform(const Action& action, GroupId group) {
-  if (has_stopped_ || world_.now() < truce_until_) return;
+  if (!may_strike()) return;
   if (action.when) world_.effects().hit(Fault::aimed);
   operator_.turn_to(group);
   const NodeId node = action.node ? action.node : world_.leader(group);
@@ -54,7 +57,8 @@ void Nemesis::perform(const Action& action, GroupId group) {
   if (action.kind != ActionKind::set_rate) {
     const bool is_of_all = action.kind == ActionKind::partition ||
                            action.kind == ActionKind::heal ||
-                           action.kind == ActionKind::power_cut || action.kind == ActionKind::join;
+                           action.kind == ActionKind::power_cut ||
+                           action.kind == ActionKind::outage || action.kind == ActionKind::join;
     if (exists || is_of_all) world_.mark(is_of_all ? NodeId{} : node, to_string(action.kind));
   }
   const auto millis = milliseconds(action.amount);
@@ -73,6 +77,8 @@ void Nemesis::perform(const Action& action, GroupId group) {
         start_later(id, millis * static_cast<int>(id.value) / 4);
       }
       return;
+    case ActionKind::outage:
+      return begin_outage(action, node);
     case ActionKind::join:
       return operator_.join_new();
     case ActionKind::transfer:
@@ -213,6 +219,35 @@ void Nemesis::strike_process(const Action& action, NodeId node, GroupId group) {
     default:
       return;
   }
+}
+
+/// The pauses let the remaining nodes begin terms that the stopped ones miss.
+void Nemesis::begin_outage(const Action& action, NodeId first) {
+  std::vector<NodeId> order = world_.ids();
+  std::ranges::rotate(order, std::ranges::find(order, first));
+  const Duration pause = milliseconds(action.amount * 7 % 400);
+  Duration delay{0};
+  for (const NodeId id : order) {
+    const bool stops = (action.other.value >> (id.value - 1) % 64 & 1) != 0;
+    world_.later(delay, [this, id, stops, pause] {
+      if (may_strike() && world_.is_up(id)) stops ? world_.wind_down(id, pause) : world_.crash(id);
+    });
+    delay += pause;
+  }
+  std::ranges::rotate(order, order.begin() + static_cast<long>(action.amount % order.size()));
+  world_.later(delay + milliseconds(50), [this, order, pause, minutes = action.amount] {
+    if (may_strike()) pass_outage(std::chrono::minutes(minutes));
+    for (int place = 0; const NodeId id : order) start_later(id, 2 * pause * place++);
+  });
+}
+
+void Nemesis::pass_outage(Duration length) {
+  for (const NodeId id : world_.up()) world_.crash(id);
+  // Below that version, the clients' sessions would expire.
+  const auto keeps_sessions = [&](GroupId group) {
+    return has(world_.checkers(group).membership().membership->version, Feature::lasting_sessions);
+  };
+  if (std::ranges::all_of(world_.groups(), keeps_sessions)) world_.pass_outage(length);
 }
 
 void Nemesis::strike_clock(const Action& action, NodeId id) {

@@ -26,8 +26,11 @@ class Nemesis {
 
  private:
   void entered(NodeId node, GroupId group, Phase phase);
+  bool may_strike() const;
   void perform(const Action& action, GroupId group);
   void strike_process(const Action& action, NodeId node, GroupId group);
+  void begin_outage(const Action& action, NodeId first);
+  void pass_outage(Duration length);
   void strike_clock(const Action& action, NodeId id);
   void strike_machine(const Action& action, NodeId id);
   void slow_down(const Action& action, NodeId id);

@@ -236,6 +236,18 @@ void add_dates(const Profile& profile, Schedule& schedule) {
   }
 }
 
+/// Takes the whole cluster down for minutes or hours.
+void add_outages(const Profile& profile, Schedule& schedule) {
+  if (!profile.has(Fault::idle_hours) || !profile.allowed.contains(Fault::power_cut)) return;
+  core::Random random(~profile.seed * 16 + 4);
+  const std::uint64_t stoppers = profile.allowed.contains(Fault::stop) ? 1 << profile.nodes : 1;
+  const auto pause = [&] { return microseconds(random.between(1'000'000, 20'000'000)); };
+  for (Duration at = pause(); at < profile.length(); at += pause()) {
+    schedule.push_back({at, ActionKind::outage, NodeId{random.between(0, profile.nodes + 1)},
+                        NodeId{random.between(0, stoppers)}, random.between(10, 240)});
+  }
+}
+
 /// Schedules two restarts after the backup `action`, and then a rollback of the node's data
 /// directory to that backup. World::roll_back() requires the restarts, so that peers see the node's
 /// boot counter decrease. Example: backup at boot 5, restarts as 6 and 7, and after the rollback a
@@ -276,6 +288,7 @@ Schedule draw_schedule(const Profile& profile) {
   add_aimed(profile, schedule);
   add_slowness(profile, schedule);
   add_dates(profile, schedule);
+  add_outages(profile, schedule);
   std::stable_sort(schedule.begin(), schedule.end(),
                    [](const Action& a, const Action& b) { return a.at < b.at; });
   return schedule;

@@ -21,6 +21,7 @@ std::string seconds_of(Duration duration) {
 
 std::string text_of(const Session& session) {
   if (session.client.starts_with('\0')) return "no session";
+  if (session.sequence == Session::single_number) return "request " + one_line(session.client);
   return "session " + one_line(session.client) + " #" + std::to_string(session.sequence);
 }
 
@@ -51,7 +52,8 @@ void Story::add(Lines& lines, NodeId id, Line line) {
 
 void Story::sent(const Session& session, NodeId via, const std::string& caller) {
   constexpr const char* repeated = ", with retries";
-  std::string& text = senders_[Fingerprint().mix(session.client).mix(session.sequence).value()];
+  const std::uint64_t number = Command{{}, session.sequence, {}}.number();
+  std::string& text = senders_[Fingerprint().mix(session.client).mix(number).value()];
   if (text.empty()) {
     text = "; " + caller + " sent it to " + node_name(via) + " at " + seconds_of(world_.now()) +
            ", " + text_of(session);

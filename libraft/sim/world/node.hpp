@@ -41,6 +41,7 @@ struct Node {
   Clock clock;
   std::vector<Step> jumps;  ///< Of `clock`.
   WallClock wall;
+  std::uint64_t host_boots = 1;  ///< Across those, a process cannot compare readings of `clock`.
   std::unique_ptr<Disk> disk = std::make_unique<Disk>();
   Ledger ledger;
   std::map<GroupId, FlushPoints> points;  ///< The simulated stores of durable machines.

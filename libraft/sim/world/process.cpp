@@ -433,6 +433,8 @@ Instant Process::now() { return node_.clock.at(world_.now()); }
 
 Duration Process::date() { return node_.wall.at(now(), world_.now()); }
 
+std::uint64_t Process::clock_id() { return node_.host_boots; }
+
 Transport& Process::transport() { return *transport_; }
 
 void Process::failed(GroupId group, const Error& why) {

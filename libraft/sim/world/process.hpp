@@ -105,6 +105,7 @@ class Process final : public Loop,
   // --- replica::HostDriver ---
   Instant now() override;
   Duration date() override;
+  std::uint64_t clock_id() override;
   replica::Home home() const override { return {node_.address, "its disk", {}}; }
   Transport& transport() override;
   void wake() override { is_woken_ = true; }

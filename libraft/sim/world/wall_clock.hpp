@@ -12,6 +12,8 @@ namespace raft::sim {
 struct Step {
   Duration at{0};  ///< True time.
   Duration by{0};
+
+  bool operator==(const Step&) const = default;
 };
 
 /// Runs with the node's monotonic clock, also while the node is down.

@@ -245,6 +245,7 @@ void World::crash(NodeId id) {
   trace_.event(id, "crashes", {node.lives});
   effects_.hit(Fault::crash);
   meets_phases(id, "crash");
+  ++node.host_boots;
   node.disk->faults().power_off();
   for (auto& [group, store] : node.stores) store.power_off();
   end_life(node);
@@ -294,6 +295,7 @@ void World::stop(NodeId id) {
   trace_.event(id, "stops", {node.lives});
   effects_.hit(Fault::stop);
   meets_phases(id, "stop");
+  if (node.lives % 3 == 0) ++node.host_boots;
   node.process->stop();
   end_in_order(node);
 }
@@ -380,8 +382,15 @@ void World::jump_clock(NodeId id, Duration by) {
   node.ticks_after_jump = is_up(id) ? 2 : 0;
 }
 
-// If all electing voters step ahead, sessions expire early by design, and the clients' checks would
-// fail. So all steps of a run stay below a session's lifetime.
+void World::pass_outage(Duration length) {
+  RAFT_ASSERT(up().empty());
+  trace_.event({}, "outage", {static_cast<std::uint64_t>(length.count())});
+  outages_.push_back({now(), length});
+  for (const NodeId id : ids()) jump_clock(id, length);
+}
+
+// If all electing voters step ahead, sessions below library version 5 expire early, and the
+// clients' checks would fail. So all steps of a run stay below a session's lifetime.
 void World::step_date(NodeId id, Duration by) {
   if (by > date_steps_left_) return;
   date_steps_left_ -= std::max(by, Duration{0});

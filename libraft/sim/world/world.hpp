@@ -88,6 +88,9 @@ class World {
   void cut_off(NodeId id);
   void jump_clock(NodeId id, Duration by);
   void step_date(NodeId id, Duration by);
+  /// All nodes are down, and so much true time passes. All clocks jump by it, but now() does not.
+  void pass_outage(Duration length);
+  const std::vector<Step>& outages() const { return outages_; }
   /// Nodes that are down come back at other addresses; `swaps`: at each other's.
   void move(const std::vector<NodeId>& movers, bool swaps);
   /// Stops the node, unless it has that release already. Its next start runs the release.
@@ -239,6 +242,7 @@ class World {
   std::uint64_t last_port_ = 7000;
   std::uint64_t steps_ = 0;
   Duration date_steps_left_ = std::chrono::minutes(30);  ///< Forward.
+  std::vector<Step> outages_;
   bool is_ending_ = false;
   Totals totals_;  ///< Of ended processes.
 };

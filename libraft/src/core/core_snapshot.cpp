@@ -219,6 +219,7 @@ void Core::install(const SnapshotMeta& meta) {
   note(NoteKind::snapshot_installed, {}, meta.last.index);
   if (!std::holds_alternative<Follower>(role_)) become_follower(hard_.term, NodeId{});
   log_.reset(meta);
+  log_clock_.continues(meta.last.term);
   hard_.commit = meta.last.index;
   applies_.await_restore(meta.last.index, ready_);
   membership_in_force_changed();

@@ -34,8 +34,8 @@ LogTime advance_by_dates(LogTime last, LogTime estimate) {
 void LogClock::heard(Term term, LogTime time, Instant now) {
   const Duration offset = offset_of(time, now);
   Reading& reading = readings_[term];
-  if (reading.source != Source::monotonic) {
-    reading = {Source::monotonic, offset, offset, {}, time, now};
+  if (reading.source == Source::none || reading.is_stored) {
+    reading = {Source::monotonic, false, offset, offset, {}, time, now};
     return;
   }
   if (time < reading.last_time) return;
@@ -53,28 +53,48 @@ void LogClock::heard(Term term, LogTime time, Instant now) {
   reading.period = {};
 }
 
-void LogClock::resume(const DatedTime& stored, Duration date, Instant now) {
-  if (!stored || !is_date_set(date) || date < stored.date) return;
-  const Duration offset = offset_of(stored.time, now) + (date - stored.date);
-  readings_.try_emplace(stored.term, Reading{Source::dated, offset});
+void LogClock::continues(Term term) {
+  if (readings_.empty() || readings_.rbegin()->first <= term) return;
+  readings_.try_emplace(term, readings_.rbegin()->second);
+}
+
+void LogClock::resume(const DatedTime& stored, const NodeTime& at) {
+  if (!stored) return;
+  const Instant stored_at(stored.uptime);
+  if (at.clock_id != 0 && at.clock_id == stored.clock_id && at.now >= stored_at) {
+    const Duration offset = offset_of(stored.time, stored_at);
+    readings_.try_emplace(stored.term, Reading{Source::monotonic, true, offset});
+  } else if (is_date_set(at.date) && at.date >= stored.date) {
+    const Duration offset = offset_of(stored.time, at.now) + (at.date - stored.date);
+    readings_.try_emplace(stored.term, Reading{Source::dated, true, offset});
+  }
 }
 
 TimeEstimate LogClock::estimate(Term term, Instant now) const {
   const auto found = readings_.find(term);
   if (found == readings_.end()) return {};
   const Reading& reading = found->second;
-  const Duration doubt = reading.source == Source::dated ? date_tolerance : Duration{0};
+  const Duration doubt = reading.is_stored ? date_tolerance : Duration{0};
   return {reading.source, time_by(reading.offset - doubt, now)};
 }
 
-std::optional<DatedTime> LogClock::replacement(const DatedTime& stored, Term term, Duration date,
-                                               Instant now) const {
+std::optional<DatedTime> LogClock::replacement(const DatedTime& stored, Term term,
+                                               const NodeTime& at) const {
   const auto found = readings_.find(term);
-  if (found == readings_.end() || !is_date_set(date)) return std::nullopt;
-  const DatedTime present{term, time_by(found->second.offset, now), date};
-  const Duration error = present.founding_date() - stored.founding_date();
-  if (stored.term == term && std::chrono::abs(error) <= date_tolerance) return std::nullopt;
-  return present;
+  if (found == readings_.end() || !is_date_set(at.date)) return std::nullopt;
+  const Reading& reading = found->second;
+  DatedTime present{term, time_by(reading.offset, at.now), at.date};
+  const auto is_small = [](Duration error) { return std::chrono::abs(error) <= date_tolerance; };
+  bool is_current =
+      stored.term == term && is_small(present.founding_date() - stored.founding_date());
+  // A time that dates have measured must not pass for a monotonic one after the next start.
+  if (at.clock_id != 0 && reading.source == Source::monotonic) {
+    present.clock_id = at.clock_id;
+    present.uptime = at.now.time_since_epoch();
+    is_current = is_current && stored.clock_id == at.clock_id &&
+                 is_small(reading.offset - offset_of(stored.time, Instant(stored.uptime)));
+  }
+  return is_current ? std::nullopt : std::optional(present);
 }
 
 void Estimates::add(TimeEstimate estimate, Instant now) {

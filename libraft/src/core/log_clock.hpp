@@ -24,6 +24,13 @@ bool is_date_set(Duration date);
 /// The time that follows `last` if dates say that it is `estimate` now.
 LogTime advance_by_dates(LogTime last, LogTime estimate);
 
+/// What the clocks of a node show at one moment.
+struct NodeTime {
+  Instant now;
+  Duration date{0};
+  std::uint64_t clock_id = 0;  ///< See Options::clock_id.
+};
+
 /// What one node knows of the log's present time, by term. Each leader's clock is apart from those
 /// of earlier terms, because an election can lose time.
 class LogClock {
@@ -33,23 +40,27 @@ class LogClock {
 
   /// The leader of `term`, which may be this node, has said that it is `time`.
   void heard(Term term, LogTime time, Instant now);
-  /// The first usable date after a start says how long ago `stored` was written. From then on the
-  /// monotonic clock counts, so later steps of the date have no effect.
-  void resume(const DatedTime& stored, Duration date, Instant now);
+  /// The newest leader that was heard has an entry of the earlier `term`. So its clock continues
+  /// that term's, and stands in for it if this node has missed that term.
+  void continues(Term term);
+  /// The monotonic clock says how long ago `stored` was written, if it has run since. Otherwise the
+  /// first usable date after a start does, and later steps of the date have no effect.
+  void resume(const DatedTime& stored, const NodeTime& at);
   void forget_before(Term term) { readings_.erase(readings_.begin(), readings_.lower_bound(term)); }
 
   /// The present time by the clock of that term's leader. It errs on the side of too little.
   TimeEstimate estimate(Term term, Instant now) const;
   /// What must replace `stored`, so that the next start can estimate the time of `term`. Absent:
   /// `stored` will do, or this node knows nothing better.
-  std::optional<DatedTime> replacement(const DatedTime& stored, Term term, Duration date,
-                                       Instant now) const;
+  std::optional<DatedTime> replacement(const DatedTime& stored, Term term,
+                                       const NodeTime& at) const;
 
  private:
   /// An offset is the log's time minus the monotonic clock. Delay only lowers it, so the highest
   /// recent offset is the best. Old ones are dropped, since clocks drift.
   struct Reading {
     TimeEstimate::Source source = TimeEstimate::Source::none;
+    bool is_stored = false;   ///< From the disk, so it may be ahead by `date_tolerance`.
     Duration offset{0};       ///< The highest of this period and the one before.
     Duration next_offset{0};  ///< The highest of this period.
     Duration period{0};       ///< How long this period has lasted.

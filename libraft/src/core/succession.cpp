@@ -43,19 +43,8 @@ bool others_suffice(const Outlook& outlook, Predicate is_so) {
   });
 }
 
-/// Whether the leader is stopping after other voters, so that no successor would keep a majority.
-/// A new term would only be unknown to those voters, who could then not measure the outage.
-bool is_last_of_majority(const Outlook& outlook) {
-  const auto is_absent = [&](const auto& item) {
-    return outlook.membership.is_voter(item.first) && is_silent(item.second, outlook);
-  };
-  return outlook.own.declines && std::ranges::any_of(outlook.peers, is_absent) &&
-         !others_suffice(outlook, [&](const Progress& peer) { return !is_silent(peer, outlook); });
-}
-
 template <class Predicate>
 NodeId best_of(const Outlook& outlook, Predicate is_better_off) {
-  if (is_last_of_majority(outlook)) return {};
   NodeId best;
   std::tuple<bool, bool, bool, bool, bool, Duration::rep, Index> best_rank;
   for (const auto& [id, peer] : outlook.peers) {

@@ -247,6 +247,8 @@ Instant Node::Impl::now() { return node::boot_time_now(); }
 
 Duration Node::Impl::date() { return std::chrono::system_clock::now().time_since_epoch(); }
 
+std::uint64_t Node::Impl::clock_id() { return node::boot_clock_id(); }
+
 replica::Home Node::Impl::home() const {
   // No peer can know a port that the system has just chosen.
   const Result<Address> listen = parse_address(options_.listen);

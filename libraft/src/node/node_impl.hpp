@@ -102,6 +102,7 @@ class Node::Impl final : private replica::HostDriver {
   // --- replica::HostDriver ---
   Instant now() override;
   Duration date() override;
+  std::uint64_t clock_id() override;
   replica::Home home() const override;
   void wake() override;
   bool stores(GroupId id) override;

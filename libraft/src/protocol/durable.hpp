@@ -33,6 +33,9 @@ struct DatedTime {
   Term term{};  ///< 0: not known.
   LogTime time{};
   Duration date{0};  ///< Since 1970.
+  /// The monotonic clock that showed `uptime` at that moment; 0: not known. Since version 5.
+  std::uint64_t clock_id = 0;
+  Duration uptime{0};
 
   /// The date minus the log's time, which stays the same while both clocks run right.
   Duration founding_date() const { return date - time.since_founding; }
@@ -89,9 +92,10 @@ struct RecoveredLog {
   /// The stored date, if it is of the last entry's term, as the date of a log that continues this
   /// one in `term`.
   DatedTime dated_in(Term term) const {
-    const DatedTime& dated = hard_state.dated;
-    return dated && dated.term == term_at(last) ? DatedTime{term, dated.time, dated.date}
-                                                : DatedTime{};
+    DatedTime dated = hard_state.dated;
+    if (!dated || dated.term != term_at(last)) return {};
+    dated.term = term;
+    return dated;
   }
 
   /// Absent outside of the log and its base.

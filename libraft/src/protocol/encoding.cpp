@@ -140,6 +140,7 @@ auto fields_of_3(Is<Compare> auto& of) { return std::tie(of.trusted); }
 auto fields_of_4(Is<HardState> auto& of) { return std::tie(of.dated); }
 auto fields_of_4(Is<SnapshotMeta> auto& of) { return std::tie(of.founding_date); }
 
+auto fields_of_5(Is<DatedTime> auto& of) { return std::tie(of.clock_id, of.uptime); }
 auto fields_of_5(Is<Health> auto& of) { return std::tie(of.declines); }
 auto fields_of_5(Is<ProposeReply, ServiceReply, Refused> auto& of) { return std::tie(of.cause); }
 
@@ -188,7 +189,7 @@ static std::uint32_t version_needed(const Membership& membership) {
 }
 
 static std::uint32_t version_needed(const HardState& state) {
-  if (state.dated) return 4;
+  if (state.dated) return state.dated.clock_id != 0 ? 5 : 4;
   return state.erased ? 2 : 1;
 }
 

@@ -6,6 +6,7 @@
 #include <variant>
 
 #include <libraft/membership.hpp>
+#include <libraft/request.hpp>
 #include <libraft/types.hpp>
 
 namespace raft {
@@ -21,6 +22,9 @@ struct Command {
   std::uint64_t sequence = 0;
   Bytes bytes;
 
+  /// See Session::single(). It is the same request as number 1 of that client.
+  bool is_single() const { return sequence == Session::single_number; }
+  std::uint64_t number() const { return is_single() ? 1 : sequence; }
   bool operator==(const Command&) const = default;
 };
 

@@ -11,6 +11,7 @@ core::Options core_options(const Self& self, const TunedOptions& options) {
   core.id = self.id;
   core.instance = self.instance;
   core.boot = self.boot;
+  core.clock_id = self.clock_id;
   core.seed = self.seed;
   core.timing = options.timing;
   core.limits = options.limits;

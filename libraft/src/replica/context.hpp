@@ -29,6 +29,7 @@ struct Self {
   std::uint64_t seed = 0;
   /// The address at which peers reach this node. If empty, the address in the membership is used.
   std::string address = {};
+  std::uint64_t clock_id = 0;  ///< See core::Options::clock_id.
 };
 
 /// A callback that sends a reply on the connection on which the request arrived. Pass an empty

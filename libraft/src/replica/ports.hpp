@@ -153,8 +153,9 @@ struct Home {
 class HostDriver {
  public:
   virtual ~HostDriver() = default;
-  virtual Instant now() = 0;              ///< See Driver::now().
-  virtual Duration date() { return {}; }  ///< See Driver::date().
+  virtual Instant now() = 0;                      ///< See Driver::now().
+  virtual Duration date() { return {}; }          ///< See Driver::date().
+  virtual std::uint64_t clock_id() { return 0; }  ///< See core::Options::clock_id.
   virtual Home home() const = 0;
   virtual Transport& transport() = 0;
   /// Asks for one more turn of the host, after the present one.

@@ -499,15 +499,7 @@ void Replica::stop() {
 
 // --- state ---
 
-/// A node that has just lost its leader, or handed over, also waits for the successor's first
-/// entry. It stores the date with that entry, and could not measure an outage of all nodes without
-/// it.
-bool Replica::is_idle() const {
-  const bool awaits_successor =
-      core_.log().last().term < core_.term() && leader_lost_at_ &&
-      core_.now() - *leader_lost_at_ < context_.options.timing.election_timeout;
-  return requests_.callers().empty() && !core_.waits_for_disk() && !awaits_successor;
-}
+bool Replica::is_idle() const { return requests_.callers().empty() && !core_.waits_for_disk(); }
 
 Standing Replica::standing() const {
   Index named_at;

@@ -15,12 +15,12 @@ constexpr auto unused_max = std::chrono::minutes(1);
 
 }  // namespace
 
-SessionPool::SessionPool() : prefix_(1, '\0') {
+SessionPool::SessionPool() : prefix_(name_prefix) {
   std::random_device random;
   for (int i = 0; i < 4; ++i) prefix_ += std::to_string(random()) + "/";
 }
 
-SessionPool::SessionPool(BytesView name) : prefix_('\0' + Bytes(name) + "/") {}
+SessionPool::SessionPool(BytesView name) : prefix_(Bytes(name_prefix).append(name) + "/") {}
 
 Session SessionPool::take(Clock::time_point now) {
   // The last session in `free_` was used most recently. If it is too old, all of them are.

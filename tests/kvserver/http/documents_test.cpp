@@ -73,7 +73,7 @@ TEST_CASE("the documents name the versions of the cluster and its members", "[ht
   facts.status.version_waits_for = "node 2 runs version 1";
   const auto status = json(status_document(facts));
   CHECK(status.at("cluster_version") == 1);
-  CHECK(status.at("max_version") == 5);
+  CHECK(status.at("max_version") == 6);
   CHECK(status.at("version_waits_for") == "node 2 runs version 1");
   const auto cluster = json(cluster_document(facts));
   CHECK(cluster.at("cluster_version") == 1);
@@ -84,7 +84,7 @@ TEST_CASE("the documents name the versions of the cluster and its members", "[ht
   CHECK_FALSE(members[1].as_object().contains("hold_version"));
   CHECK_FALSE(members[2].as_object().contains("max_version"));
   CHECK_THAT(metrics_text(facts, {}), Catch::Contains("\nkv_cluster_version 1\n") &&
-                                          Catch::Contains("\nkv_max_version 5\n") &&
+                                          Catch::Contains("\nkv_max_version 6\n") &&
                                           Catch::Contains("_max_version{peer=\"2\"} 1\n"));
 }
 

@@ -67,7 +67,8 @@ kv::Backend::Task<raft::Applied> FakeBackend::propose(kv::Bytes command,
   options.push_back(std::move(with));
   co_await turn();
   if (failure) co_return *failure;
-  if (forgets_sessions && session.second > 1) co_return raft::Errc::session_expired;
+  if (forgets_sessions && session.second > 1 && session.second != raft::Session::single_number)
+    co_return raft::Errc::session_expired;
   raft::Applied applied;
   const auto known = session.first.empty() ? replies_.end() : replies_.find(session);
   const bool is_repeated = remembers_sessions && known != replies_.end() &&

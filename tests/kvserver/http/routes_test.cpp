@@ -386,7 +386,7 @@ TEST_CASE("Idempotency-Key is a client and a number, or any other text", "[http]
   for (const char* key : {"job", "job:1", R"("job:1")", "job:0", "job:2", R"("job:2")"}) {
     CHECK(sessions.insert(session(key)).second);
   }
-  CHECK(session(R"("order:4711")").ends_with(" 1"));
+  CHECK(session(R"("order:4711")").ends_with(" " + std::to_string(raft::Session::single_number)));
   const std::string long_name(200, 'c');
   CHECK(session(long_name + ":2") != session(long_name + ":3"));
   CHECK(session(long_name) == session('"' + long_name + '"'));

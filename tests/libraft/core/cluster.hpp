@@ -70,6 +70,8 @@ class Cluster {
   Instant now() const { return now_; }
   /// The clock of all goes on; nobody's timer runs.
   void pass(Duration duration) { now_ += duration; }
+  /// Counts from the node's next start on.
+  void set_clock_id(NodeId id, std::uint64_t clock) { node(id).options.clock_id = clock; }
   /// From its next tick on, the node's date is the clock plus this. Without it, it has no date.
   void set_date_offset(NodeId id, Duration offset) { node(id).date_offset = offset; }
   /// The clock goes on and this node alone notices, every tick of it.

@@ -107,16 +107,64 @@ TEST_CASE("after a stop of all nodes, dates add the outage", "[core][clock]") {
   CHECK(cluster.is_on_time());
 }
 
-// Catches a handover to the last node, in a term that the first one to stop knows nothing of.
-TEST_CASE("dates add the outage after the nodes have stopped one by one", "[core][clock]") {
+// Catches a voter that cancels the outage, because it was down when the last term began.
+TEST_CASE("dates add the outage although a voter has missed the last term", "[core][clock]") {
   Dated cluster;
-  cluster.crash(n3);
-  cluster.lose_peer(n1, n3);
-  cluster.decline(n1, true);
-  cluster.run_for(100ms);
   cluster.crash(n1);
+  cluster.elect(n2);
+  cluster.stop_all_for(1h);
+  SECTION("if they are right") {}
+  SECTION("if that voter's date restrains the candidate's") {
+    cluster.set_date_offset(n2, today + year);
+  }
+  cluster.resume({n2, n1});
+  CHECK(cluster.is_on_time());
+}
+
+// Catches a voter without a date for its last entry, which it got from a later leader.
+TEST_CASE("dates add the outage although a voter was catching up", "[core][clock]") {
+  Setup setup = with_version(4);
+  setup.tuning.append_bytes_max = 1;
+  Dated cluster(setup);
+  cluster.crash(n3);
+  for (const NodeId leader : {n2, n1}) {
+    REQUIRE(cluster.transfer(cluster.leader(), leader));
+    REQUIRE(
+        cluster.run_until([&] { return cluster.leader() == leader && cluster.is_converged(); }));
+  }
+  cluster.restart(n3);
+  while (cluster.core(n3).log().last().term.next() != cluster.core(n1).term()) {
+    if (!cluster.deliver_one()) cluster.tick(n1, 10ms);
+  }
+  cluster.stop_all_for(1h);
+  cluster.drop_all();
+  cluster.resume({n2, n3});
+  CHECK(cluster.is_on_time());
+}
+
+TEST_CASE("a restart without a reboot goes by the monotonic clock", "[core][clock]") {
+  Dated cluster(with_version(5, {n1}));
+  cluster.set_clock_id(n1, 7);
+  cluster.stop_all_for(1s);
+  cluster.resume({n1});
+  const Duration lost = cluster.ahead();
+  cluster.stop_all_for(1h);
+  SECTION("whatever the date is") { cluster.set_dates(GENERATE(today + year, today - year, 0s)); }
+  SECTION("and a reboot by the date") { cluster.set_clock_id(n1, 8); }
+  cluster.resume({n1});
+  CHECK((cluster.ahead() <= lost && cluster.ahead() >= lost - core::date_tolerance));
+}
+
+// Catches a wrong date that overrides a right one, because the process has restarted once more.
+TEST_CASE("what a date has measured never counts as monotonic", "[core][clock]") {
+  Dated cluster(with_version(5));
+  cluster.stop_all_for(1h);
+  cluster.set_clock_id(n2, 7);
+  cluster.set_date_offset(n2, today + year);
+  cluster.restart(n2);
+  cluster.set_date_offset(n2, today + 2 * year);
+  cluster.run_for(20ms);
   cluster.crash(n2);
-  cluster.pass(1h);
   cluster.resume({n2, n3});
   CHECK(cluster.is_on_time());
 }
@@ -204,6 +252,15 @@ TEST_CASE("the date is stored with a term's first entry, and then left alone", "
 TEST_CASE("no date is stored below version 4", "[core][clock]") {
   const Dated cluster(with_version(3));
   for (const NodeId id : cluster.ids()) CHECK_FALSE(cluster.disk(id).hard_state().dated);
+}
+
+TEST_CASE("no monotonic clock is stored below version 5", "[core][clock]") {
+  const std::uint32_t version = GENERATE(4U, 5U);
+  Dated cluster(with_version(version, {n1}));
+  cluster.set_clock_id(n1, 7);
+  cluster.stop_all_for(1s);
+  cluster.resume({n1});
+  CHECK(cluster.disk(n1).hard_state().dated.clock_id == (version == 5 ? 7 : 0));
 }
 
 }  // namespace raft::test::clock_cases

@@ -38,7 +38,7 @@ void age_backup(storage::SnapshotHead head, const std::string& folder) {
       << bytes << storage::encode_snapshot_trailer(util::crc32c(bytes));
 }
 
-void age_log(const std::string& directory) {
+void age_log(const std::string& directory, bool has_rebooted) {
   storage::RocksOptions options;
   options.folder = node::log_folder_in(directory);
   const auto engine = storage::RocksEngine::open(options);
@@ -48,6 +48,7 @@ void age_log(const std::string& directory) {
   work.hard_state = store.recover()->hard_state;
   REQUIRE(work.hard_state->dated);
   work.hard_state->dated.date -= 1h;
+  if (has_rebooted) ++work.hard_state->dated.clock_id;
   storage::KvBatch batch;
   store.stage(work, batch);
   REQUIRE((*engine)->write(batch, true));
@@ -78,11 +79,13 @@ TEST_CASE("a restart or a recovery adds the time since the stop, once", "[node][
   nodes.start(1, ::test::bootstrap());
   REQUIRE(whole_hours(back_up(nodes, 1, folder.path())) == 0);
   nodes.stop(1);
-  age_log(nodes.directory(1));
+  // Without a reboot, the date has only stepped.
+  const bool has_rebooted = GENERATE(true, false);
+  age_log(nodes.directory(1), has_rebooted);
   if (GENERATE(false, true)) REQUIRE(recover(nodes.directory(1), {1}, MachineKind::is_volatile));
   for (int start = 0; start < 2; ++start) {
     nodes.start(1, {});
-    CHECK(whole_hours(back_up(nodes, 1, folder.path())) == 1);
+    CHECK(whole_hours(back_up(nodes, 1, folder.path())) == (has_rebooted ? 1 : 0));
     nodes.stop(1);
   }
 }

@@ -366,6 +366,44 @@ TEST_CASE("a reply that found no room is asked for again by who has a session",
   CHECK(passing.told.back() == "numbered proposal: done");
 }
 
+// Would be sent again, and could then be applied after a later command of this node.
+TEST_CASE("a command that found no room for its session is not forwarded again",
+          "[replica][forwarding][sessions]") {
+  Passing passing;
+  passing.group.isolate(passing.leader);
+  passing.propose("client");
+  passing.replica().pump();
+  const bool is_first_attempt = GENERATE(true, false);
+  if (!is_first_attempt) {
+    passing.replica().peer_lost(passing.leader);
+    passing.replica().peer_connected(passing.leader);
+    const Term term = passing.replica().core().term();
+    passing.replica().receive({passing.leader, passing.asked, term, Heartbeat{}});
+    passing.replica().pump();
+  }
+  const RequestId id = std::get<ProposeRequest>(passing.sent().back().body).id;
+  const ProposeReply reply{id, static_cast<std::uint8_t>(Errc::busy), {}, {}, Cause::sessions_full};
+  passing.replica().receive({passing.leader, passing.asked, reply}, {});
+  passing.replica().pump();
+  passing.replica().run_completions();
+  CHECK(passing.told == Lines{std::string("numbered proposal: ") +
+                              (is_first_attempt ? "busy" : "unknown_outcome")});
+}
+
+// Catches a number in the log that a replica of the last release takes for an expired session's.
+TEST_CASE("a single request is sent as number 1 below version 5",
+          "[replica][forwarding][sessions]") {
+  Passing passing;
+  const bool is_raised = GENERATE(false, true);
+  if (is_raised) passing.group.connect();
+  passing.replica().propose({"name", Session::single_number, encode(Operation{1, "k", "v"})}, never,
+                            passing.teller("single"));
+  passing.replica().pump();
+  CHECK(std::get<ProposeRequest>(passing.sent().back().body).command.is_single() == is_raised);
+  REQUIRE(passing.group.run_until([&] { return !passing.told.empty(); }));
+  CHECK(passing.told == Lines{"single: done"});
+}
+
 // Would make its caller send the command again in another session, and have it executed twice.
 TEST_CASE("an expired session leaves open what became of the first attempt",
           "[replica][forwarding][sessions]") {

@@ -285,22 +285,6 @@ TEST_CASE("probes wake a replica only if they bring news", "[replica][sleep]") {
   CHECK_FALSE(leader.is_asleep());
 }
 
-// Catches a node that stops without the date of its successor's term.
-TEST_CASE("a former leader waits for its successor's first entry, but not for long", "[replica]") {
-  HandGroup group(3);
-  group.connect();
-  const NodeId id = group.leader();
-  replica::Replica& former = group.replica(id);
-  const NodeId successor = group.follower();
-  const VoteRequest request{former.core().log().last(), true, group.node(id).instance};
-  former.receive(Message{successor, id, former.core().term().next(), request});
-  group.isolate(id);
-  group.settle();
-  CHECK_FALSE(former.is_idle());
-  group.run_for(Timing{}.election_timeout + Timing{}.tick);
-  CHECK(former.is_idle());
-}
-
 // Catches a step that counts as part of the next outage.
 TEST_CASE("a sleeping replica stores its date after a step, and sleeps again", "[replica][sleep]") {
   HandGroup group(3);

@@ -56,6 +56,26 @@ Bytes reply_at(const Result<std::vector<Outcome>>& outcomes, std::size_t at) {
 
 }  // namespace
 
+// Catches a retry that is executed again, because the log's clock has run through an outage.
+TEST_CASE("from version 5 on, the time before a term's first entry ends no session",
+          "[replica][machine]") {
+  const std::uint32_t version = GENERATE(4U, 5U);
+  const Term later_term{GENERATE(1U, 2U)};
+  auto members = std::make_shared<Membership>(*history_membership());
+  members->version = {version, 1};
+  const LogTime later{std::chrono::hours(2)};
+  const auto entry = [](Term term, std::uint64_t index, LogTime time, EntryBody body) {
+    return std::make_shared<const Entry>(Entry{term, {index}, time, std::move(body)});
+  };
+  const Command request{"client", 1, "pay"};
+  FailingMachine counting;
+  Machine machine(counting);
+  REQUIRE(machine.apply(std::vector<EntryPtr>{
+      entry({1}, 1, {}, members), entry({1}, 2, {}, request), entry(later_term, 3, later, Noop{}),
+      entry(later_term, 4, later, request)}));
+  CHECK(counting.calls == (version == 5 && later_term == Term{2} ? 1 : 2));
+}
+
 // A machine that does not know its membership cannot write a snapshot that others can use.
 TEST_CASE("applying moves index, time and membership along", "[replica][machine]") {
   NoWitness witness;

@@ -8,6 +8,7 @@
 #include <string>
 #include <vector>
 
+#include <libraft/session_pool.hpp>
 #include "core/random.hpp"
 #include "util/printable.hpp"
 
@@ -33,6 +34,30 @@ std::vector<MetaRecord> saved(const Sessions& sessions) {
   std::vector<MetaRecord> records;
   sessions.save(records);
   return records;
+}
+
+constexpr std::uint64_t single = Session::single_number;
+
+/// A table of library version 5.
+Sessions lasting(bool tracks_changes = false) {
+  Sessions sessions(tracks_changes);
+  sessions.raise();
+  sessions.count_newcomers_apart();
+  sessions.make_lasting();
+  return sessions;
+}
+
+/// Sends a request under each of so many new names, and returns how many were executed.
+std::size_t flood(Sessions& sessions, const Bytes& name, std::uint64_t sequence, std::size_t count,
+                  LogTime time = {}) {
+  std::size_t executed = 0;
+  for (std::size_t number = 0; number < count; ++number) {
+    const Command each = command(name + std::to_string(number), sequence);
+    if (sessions.judge(each, time) != Verdict::fresh) continue;
+    sessions.remember(each, time, {});
+    ++executed;
+  }
+  return executed;
 }
 
 }  // namespace
@@ -369,6 +394,110 @@ TEST_CASE("a store, a snapshot and the table agree before and after the raise",
     for (const MetaRecord& record : saved(steady)) REQUIRE(restored.load(record));
     REQUIRE(text_of(restored) == text_of(steady));
   }
+}
+
+// --- version 5 ---
+
+TEST_CASE("a pause does not count towards a session's hour, also after a load",
+          "[replica][sessions]") {
+  Sessions written = lasting(true);
+  execute(written, "a", 1, at(10));
+  written.pause(std::chrono::hours(5));
+  std::vector<MetaRecord> records = saved(written);
+  if (GENERATE(false, true)) written.take_changes(records = {});
+  Sessions sessions = lasting();
+  for (const MetaRecord& record : records) REQUIRE(sessions.load(record));
+  CHECK(judge(sessions, "a", 1, at(370)) == Verdict::repeated);
+  CHECK(sessions.longest_silence(at(370)) == std::chrono::hours(1));
+  CHECK(judge(sessions, "a", 1, at(371)) == Verdict::fresh);
+}
+
+// Catches a replay of an old log that executes other commands than it did at the time.
+TEST_CASE("below version 5 a pause counts, and a pool has a full window", "[replica][sessions]") {
+  Sessions sessions(false);
+  sessions.raise();
+  const Bytes pooled(SessionPool::name_prefix);
+  for (const std::uint64_t sequence : {1U, 2U, 3U}) execute(sessions, pooled, sequence);
+  CHECK(judge(sessions, pooled, 2) == Verdict::repeated);
+  sessions.pause(std::chrono::hours(5));
+  CHECK(judge(sessions, pooled, 2, at(61)) == Verdict::expired);
+}
+
+TEST_CASE("a client that counts from 1 again gets no old reply", "[replica][sessions]") {
+  Sessions sessions = lasting();
+  execute(sessions, "a", 1);
+  CHECK(judge(sessions, "a", 1) == Verdict::repeated);
+  execute(sessions, "a", 2);
+  CHECK(judge(sessions, "a", 1) == Verdict::expired);
+  CHECK(judge(sessions, "a", 2) == Verdict::repeated);
+}
+
+TEST_CASE("a pool's session keeps only its last reply, and runs no late copy",
+          "[replica][sessions]") {
+  Sessions sessions = lasting();
+  const Bytes pooled = SessionPool("n").take({}).client;
+  const Bytes own("\0own", 4);
+  for (std::uint64_t sequence = 1; sequence <= 4; ++sequence) {
+    execute(sessions, pooled, sequence);
+    execute(sessions, own, sequence);
+  }
+  CHECK(judge(sessions, pooled, 4) == Verdict::repeated);
+  CHECK(judge(sessions, pooled, GENERATE(1U, 2U, 3U)) == Verdict::expired);
+  CHECK(judge(sessions, own, 2) == Verdict::repeated);
+  for (const MetaRecord& record : saved(sessions)) {
+    CHECK((record.value->find("reply 3") != Bytes::npos) == record.key.ends_with(own));
+  }
+}
+
+// A node sends number 1 in its place until it knows of version 5.
+TEST_CASE("a single request is the same as number 1 of its name", "[replica][sessions]") {
+  Sessions sessions = lasting();
+  const std::uint64_t first = GENERATE(std::uint64_t{1}, single);
+  execute(sessions, "a", first);
+  for (const std::uint64_t again : {std::uint64_t{1}, single}) {
+    CHECK(judge(sessions, "a", again) == Verdict::repeated);
+    CHECK(sessions.reply(command("a", again)) == "reply " + std::to_string(first));
+  }
+}
+
+TEST_CASE("load shortens the memory of a first request to 30 seconds, and no further",
+          "[replica][sessions]") {
+  const std::uint64_t first = GENERATE(std::uint64_t{1}, single);
+  Sessions sessions = lasting();
+  execute(sessions, "a", first);
+  const LogTime edge{first_request_lifetime};
+  CHECK(flood(sessions, "b", first, sessions_max + 10, edge) == sessions_max + 10);
+  CHECK(judge(sessions, "a", first, edge) == Verdict::repeated);
+  CHECK(judge(sessions, "a", first, {edge.since_founding + Duration(1)}) == Verdict::fresh);
+  CHECK(flood(sessions, "c", first, 10, at(59)) == 10);
+  CHECK(sessions.size() == sessions_max + 1);
+}
+
+TEST_CASE("at the limit only a new single request is refused", "[replica][sessions]") {
+  Sessions sessions = lasting();
+  CHECK(flood(sessions, "b", single, first_requests_max + 10) == first_requests_max);
+  CHECK(judge(sessions, "new", single) == Verdict::no_room);
+  CHECK(flood(sessions, "c", 1, sessions_max + 10) == sessions_max + 10);
+  CHECK(sessions.size() == first_requests_max + sessions_max);
+  CHECK(judge(sessions, "b0", single) == Verdict::repeated);
+  // The surplus shrinks with each command, so the first ones may still be refused.
+  CHECK(flood(sessions, "d", single, sessions_max, at(1)) > sessions_max / 2);
+}
+
+TEST_CASE("the records of version 5 are as documented", "[replica][sessions][format]") {
+  Sessions sessions = lasting();
+  sessions.pause(Duration(2));
+  sessions.remember(command("a", single), {Duration(11)}, "r");
+  const std::vector<MetaRecord> records = saved(sessions);
+  REQUIRE(records.size() == 2);
+  CHECK(records[0].key == "client/a");
+  CHECK(util::hexadecimal(records[0].value.value()) ==
+        "01000000f1b6429e057ac1d30900000000000000010100000072");
+  CHECK(records[1].key == "sessions-paused");
+  CHECK(util::hexadecimal(records[1].value.value()) == "0200000000000000");
+  Sessions loaded = lasting();
+  REQUIRE(loaded.load(records[0]));
+  CHECK(saved(loaded).at(0).value == records[0].value);
 }
 
 // Samples of what is on disks. A change needs a new version, not a new sample.

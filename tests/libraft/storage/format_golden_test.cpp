@@ -78,6 +78,15 @@ TEST_CASE("the final tombstone of a deleted group is as documented", "[storage][
   CHECK(storage::is_deleted(disk.engine(), group));
 }
 
+TEST_CASE("the monotonic clock of format 5 is as documented", "[storage][format]") {
+  const DatedTime time{{5}, {Duration(9)}, Duration(1000), 7, Duration(2000)};
+  const HardState state{{5}, {2}, {4}, Duration(500), {}, time};
+  CHECK(util::hexadecimal(storage::encode_record(storage::hard_state_key(group), state)) ==
+        "e26f174e05050000000000000002000000000000000400000000000000f401000000000000000000"
+        "00000000000000000000000000000000000000000000000000000000000000000000000000050000"
+        "00000000000900000000000000e8030000000000000700000000000000d007000000000000");
+}
+
 TEST_CASE("the dates of format 4 are as documented", "[storage][format]") {
   const HardState dated{{5}, {2}, {4}, Duration(500), {}, {{5}, {Duration(9)}, Duration(1000)}};
   CHECK(util::hexadecimal(storage::encode_record(storage::hard_state_key(group), dated)) ==

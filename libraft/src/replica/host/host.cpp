@@ -94,8 +94,12 @@ Result<void> HostedGroup::open() {
 
 Result<std::unique_ptr<Replica>> HostedGroup::open_replica(RecoveredLog recovered) {
   const auto identity = host_.identity().identity();
-  const Self self{identity->node, identity->instance, identity->boot, parts_.seed,
-                  host_.driver().home().address};
+  const Self self{identity->node,
+                  identity->instance,
+                  identity->boot,
+                  parts_.seed,
+                  host_.driver().home().address,
+                  host_.driver().clock_id()};
   return Replica::open(
       self, options_, std::move(recovered), parts_.machine,
       {host_.driver().transport(), ports_, ports_, host_, parts_.files, phase_, host_.log(id())},

@@ -152,6 +152,9 @@ Result<std::vector<Outcome>> Machine::apply(std::span<const EntryPtr> entries) {
     if (entries.size() > 1) expect(entries);
     for (const EntryPtr& entry : entries) {
       RAFT_ASSERT(entry->index == applied_.last.index.next());
+      if (entry->term != applied_.last.term) {
+        sessions_.pause(entry->time.since_founding - applied_.time.since_founding);
+      }
       Outcome outcome{entry->id(), Bytes{}};
       if (const Command* command = entry->command()) {
         outcome.reply = execute(*entry, *command);
@@ -200,6 +203,7 @@ void Machine::tell_time(const Entry& entry) {
 void Machine::follow_version() {
   if (has(version(), Feature::more_sessions)) sessions_.raise();
   if (has(version(), Feature::newcomers_apart)) sessions_.count_newcomers_apart();
+  if (has(version(), Feature::lasting_sessions)) sessions_.make_lasting();
 }
 
 void Machine::expect(std::span<const EntryPtr> entries) {
@@ -229,6 +233,8 @@ Result<Bytes> Machine::execute(const Entry& entry, const Command& command) {
   switch (verdict) {
     case Sessions::Verdict::expired:
       return Errc::session_expired;
+    case Sessions::Verdict::no_room:
+      return no_room_for_session();
     case Sessions::Verdict::repeated:
       return sessions_.reply(command);
     case Sessions::Verdict::repeated_without_reply:

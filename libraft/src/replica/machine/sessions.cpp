@@ -1,6 +1,7 @@
 // version 1  "session/" client            -> last_heard:u64 highest:u64 count:u32 reply_1*
 // version 2  "client/" client             -> count:u32 reply_2*           in a snapshot
 //            "reply/" SEQUENCE "/" client -> count:u32=1 reply_2          in a durable machine
+// version 5  "sessions-paused"            -> nanoseconds:u64              also
 // reply_1 := sequence:u64 reply:bytes
 // reply_2 := sequence:u64 time:u64 is_kept:bool [reply:bytes]
 #include "replica/machine/sessions.hpp"
@@ -9,6 +10,7 @@
 #include <span>
 
 #include <libraft/bytes.hpp>
+#include <libraft/session_pool.hpp>
 
 namespace raft::replica {
 namespace {
@@ -16,6 +18,7 @@ namespace {
 constexpr BytesView prefix = "session/";
 constexpr BytesView client_prefix = "client/";
 constexpr BytesView reply_prefix = "reply/";
+constexpr BytesView pause_key = "sessions-paused";
 constexpr std::size_t client_bytes = 36;  // Of a record, beside name and replies.
 constexpr std::size_t reply_bytes = 12;   // Beside the reply.
 
@@ -24,6 +27,10 @@ constexpr std::size_t tiny_reply_bytes = 48;
 static_assert(sessions_max * (client_bytes + client_bytes_max +
                               session_window * (reply_bytes + tiny_reply_bytes)) <=
               sessions_bytes_max);
+
+/// One command ends at most so many sessions of a kind that load has left over, so that it is
+/// quick.
+constexpr int surplus_ended_at_once = 8;
 
 bool is_tiny(std::size_t size) { return size <= tiny_reply_bytes; }
 
@@ -34,9 +41,9 @@ void reserve_more(std::vector<Item>& items, std::size_t more) {
   if (needed > items.capacity()) items.reserve(needed + needed / 8);
 }
 
-/// Written without `sequence + session_window`, which could overflow: clients choose any number.
-bool is_below_window(std::uint64_t sequence, std::uint64_t highest) {
-  return highest >= session_window && sequence <= highest - session_window;
+/// Written without `sequence + window`, which could overflow: clients choose any number.
+bool is_below_window(std::uint64_t sequence, std::uint64_t highest, std::size_t window) {
+  return highest >= window && sequence <= highest - window;
 }
 
 void write_time(util::Writer& out, LogTime time) {
@@ -65,6 +72,12 @@ std::optional<Bytes> client_in(BytesView key) {
 
 }  // namespace
 
+Error no_room_for_session() {
+  return {Errc::busy,
+          "the cluster must remember too many requests of the last 30 seconds; try again later",
+          Cause::sessions_full};
+}
+
 std::size_t Sessions::Client::position_of(std::uint64_t sequence) const {
   const auto found = std::partition_point(replies.begin(), replies.end(), [&](const Reply& reply) {
     return reply.sequence < sequence;
@@ -75,6 +88,11 @@ std::size_t Sessions::Client::position_of(std::uint64_t sequence) const {
 bool Sessions::Client::has(std::uint64_t sequence) const {
   const std::size_t position = position_of(sequence);
   return position < replies.size() && replies[position].sequence == sequence;
+}
+
+std::uint64_t Sessions::Client::stored_number(std::size_t position) const {
+  const std::uint64_t sequence = replies[position].sequence;
+  return is_single && sequence == 1 ? Session::single_number : sequence;
 }
 
 std::ptrdiff_t Sessions::Client::offset_of(std::size_t position) const {
@@ -97,24 +115,42 @@ void Sessions::raise() {
   change_all();
 }
 
+void Sessions::pause(Duration gap) {
+  if (!is_lasting_ || gap <= Duration{0}) return;
+  paused_ += gap;
+  has_pause_changed_ = true;
+}
+
+/// A pool sends a session's next request only after the last one was answered.
+std::size_t Sessions::window_of(BytesView name) const {
+  return is_lasting_ && name.starts_with(SessionPool::name_prefix) ? 1 : session_window;
+}
+
 Sessions::Verdict Sessions::judge(const Command& command, LogTime time) {
   expire(time);
+  const std::uint64_t number = number_of(command);
   const auto found = clients_.find(command.client);
-  if (found == clients_.end()) return command.sequence == 1 ? Verdict::fresh : Verdict::expired;
+  if (found == clients_.end()) {
+    if (number != 1) return Verdict::expired;
+    const bool has_room = !command.is_single() || !is_full() || singles_.size() < sessions_max;
+    return has_room ? Verdict::fresh : Verdict::no_room;
+  }
   const Client& client = found->second;
-  if (client.has(command.sequence)) {
-    const Reply& reply = client.replies[client.position_of(command.sequence)];
+  // Number 2 follows the answer to number 1, so this is no retry: the client counts from 1 again.
+  if (is_lasting_ && number == 1 && client.highest() > 1) return Verdict::expired;
+  if (client.has(number)) {
+    const Reply& reply = client.replies[client.position_of(number)];
     return reply.size != Reply::dropped ? Verdict::repeated : Verdict::repeated_without_reply;
   }
   // Within the window requests may arrive in any order; below it, replies are forgotten.
   const bool is_known_no_more =
-      command.sequence == 0 || is_below_window(command.sequence, client.highest());
+      number == 0 || is_below_window(number, client.highest(), window_of(command.client));
   return is_known_no_more ? Verdict::expired : Verdict::fresh;
 }
 
 Bytes Sessions::reply(const Command& command) const {
   const Client& client = clients_.at(command.client);
-  return Bytes(bytes_of(command.client, client, client.position_of(command.sequence)).value());
+  return Bytes(bytes_of(command.client, client, client.position_of(number_of(command))).value());
 }
 
 std::optional<BytesView> Sessions::bytes_of(BytesView name, const Client& client,
@@ -126,21 +162,24 @@ std::optional<BytesView> Sessions::bytes_of(BytesView name, const Client& client
 }
 
 void Sessions::remember(const Command& command, LogTime time, const Bytes& reply) {
-  Client& client = add(command.client, command.sequence, time, reply);
-  changed(command.client, command.sequence);
-  while (is_below_window(client.replies.front().sequence, client.highest())) {
+  const std::uint64_t number = number_of(command);
+  Client& client = add(command.client, number, number != command.sequence, own_time(time), reply);
+  changed(command.client, number);
+  const std::size_t window = window_of(command.client);
+  while (is_below_window(client.replies.front().sequence, client.highest(), window)) {
     forget(command.client, client, 0);
   }
   make_room();
 }
 
-Sessions::Client& Sessions::add(const Bytes& client_name, std::uint64_t sequence, LogTime time,
-                                std::optional<BytesView> bytes) {
+Sessions::Client& Sessions::add(const Bytes& client_name, std::uint64_t sequence, bool is_single,
+                                LogTime time, std::optional<BytesView> bytes) {
   const auto [found, is_new] = clients_.try_emplace(client_name);
   const BytesView name = found->first;
   Client& client = found->second;
   if (is_new) bytes_ += client_bytes + name.size();
   peers_of(client).erase({client.last_heard, name});
+  if (sequence == 1) client.is_single = is_single;
   const std::size_t position = client.position_of(sequence);
   if (client.has(sequence)) forget(name, client, position);
   const BytesView kept = bytes.value_or(BytesView());
@@ -160,14 +199,17 @@ Sessions::Client& Sessions::add(const Bytes& client_name, std::uint64_t sequence
 }
 
 const Sessions::BySilence::value_type& Sessions::quietest() const {
-  if (newcomers_.empty() || regulars_.empty()) {
-    return *(newcomers_.empty() ? regulars_ : newcomers_).begin();
+  const BySilence* quietest = &regulars_;
+  for (const BySilence* kind : {&singles_, &newcomers_}) {
+    if (quietest->empty() || (!kind->empty() && *kind->begin() < *quietest->begin()))
+      quietest = kind;
   }
-  return std::min(*newcomers_.begin(), *regulars_.begin());
+  return *quietest->begin();
 }
 
 Duration Sessions::longest_silence(LogTime time) const {
-  return clients_.empty() ? Duration{0} : time.since_founding - quietest().first.since_founding;
+  if (clients_.empty()) return Duration{0};
+  return own_time(time).since_founding - quietest().first.since_founding;
 }
 
 void Sessions::make_room() {
@@ -175,8 +217,9 @@ void Sessions::make_room() {
          (!is_raised_ && bytes_ > sessions_bytes_max)) {
     end(quietest().second);
   }
-  for (const BySilence* kind : {&newcomers_, &regulars_}) {
-    while (kind->size() > sessions_max) end(kind->begin()->second);
+  while (regulars_.size() > sessions_max) end(regulars_.begin()->second);
+  while (newcomers_.size() > sessions_max && (!is_lasting_ || is_full())) {
+    end(newcomers_.begin()->second);
   }
   while (bytes_ > sessions_bytes_max && !droppable_.empty()) {
     const auto [size, name, sequence] = droppable_.rbegin()->first;
@@ -207,6 +250,13 @@ void Sessions::forget(BytesView name, Client& client, std::size_t position) {
 
 void Sessions::expire(LogTime time) {
   while (longest_silence(time) > session_lifetime) end(quietest().second);
+  const LogTime spared_from{own_time(time).since_founding - first_request_lifetime};
+  for (const BySilence* kind : {&singles_, &newcomers_}) {
+    for (int left = surplus_ended_at_once; left > 0 && kind->size() > sessions_max; --left) {
+      if (kind->begin()->first >= spared_from) break;
+      end(kind->begin()->second);
+    }
+  }
 }
 
 void Sessions::end(BytesView name) {
@@ -230,6 +280,7 @@ void Sessions::changed(BytesView name, std::uint64_t sequence) {
 }
 
 void Sessions::change_all() {
+  has_pause_changed_ = paused_ != Duration{0};
   for (const auto& [name, client] : clients_) {
     for (const Reply& reply : client.replies) changed(name, reply.sequence);
   }
@@ -247,7 +298,7 @@ MetaRecord Sessions::record_of(const Bytes& name, const Client& client) const {
     const Reply& reply = client.replies[position];
     const std::optional<BytesView> bytes = bytes_of(name, client, position);
     if (is_raised_) {
-      write_reply(out, reply.sequence, reply.time, bytes);
+      write_reply(out, client.stored_number(position), reply.time, bytes);
     } else {
       out.u64(reply.sequence);
       out.bytes(bytes.value());
@@ -265,11 +316,19 @@ MetaRecord Sessions::record_of(const Request& request) const {
   const std::size_t position = client.position_of(sequence);
   util::Writer out(record.value.emplace());
   out.u32(1);
-  write_reply(out, sequence, client.replies[position].time, bytes_of(name, client, position));
+  write_reply(out, client.stored_number(position), client.replies[position].time,
+              bytes_of(name, client, position));
   return record;
 }
 
+MetaRecord Sessions::pause_record() const {
+  Bytes value;
+  util::Writer(value).u64(static_cast<std::uint64_t>(paused_.count()));
+  return {Bytes(pause_key), std::move(value)};
+}
+
 void Sessions::take_changes(std::vector<MetaRecord>& records) {
+  if (std::exchange(has_pause_changed_, false)) records.push_back(pause_record());
   for (const Bytes& name : std::exchange(changed_clients_, {})) {
     const auto found = clients_.find(name);
     if (is_raised_ || found == clients_.end()) {
@@ -285,9 +344,15 @@ void Sessions::take_changes(std::vector<MetaRecord>& records) {
 
 void Sessions::save(std::vector<MetaRecord>& records) const {
   for (const auto& [name, client] : clients_) records.push_back(record_of(name, client));
+  if (paused_ != Duration{0}) records.push_back(pause_record());
 }
 
 bool Sessions::load(const MetaRecord& record) {
+  if (record.key == pause_key && record.value) {
+    util::Reader in(*record.value);
+    paused_ = read_time(in).since_founding;
+    return in.done() && paused_ > Duration{0};
+  }
   const std::optional<Bytes> name = client_in(record.key);
   if (!name || !record.value) return false;
   const bool is_of_version_1 = record.key.starts_with(prefix);
@@ -305,7 +370,10 @@ bool Sessions::load(const MetaRecord& record) {
   }
   if (!in.done()) return false;
   is_raised_ = is_raised_ || !is_of_version_1;
-  for (const auto& [sequence, reply] : replies) add(*name, sequence, reply.first, reply.second);
+  for (const auto& [sequence, reply] : replies) {
+    const bool is_single = sequence == Session::single_number;
+    add(*name, is_single ? 1 : sequence, is_single, reply.first, reply.second);
+  }
   return true;
 }
 

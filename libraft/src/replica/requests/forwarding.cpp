@@ -2,6 +2,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "replica/machine/sessions.hpp"
 #include "replica/requests/requests.hpp"
 
 namespace raft::replica {
@@ -163,6 +164,8 @@ void Requests::received(NodeId from, ProposeReply reply) {
   Caller& caller = callers_.at(*ticket);
   caller.round_trip = sleep_.last_look() - caller.sent;
   const auto error = static_cast<Errc>(reply.error);
+  // The command has had its turn in the log, so another attempt could pass later commands.
+  if (reply.cause == Cause::sessions_full) return answer(*ticket, no_room_for_session());
   // The leader refuses the rest of the chain.
   if (reply.error != 0 && caller.chain == callers_.chain()) {
     error == Errc::busy ? callers_.cut_chain(reply.id.number) : callers_.end_chain();

@@ -6,6 +6,7 @@
 
 #include "core/describe.hpp"
 #include "core/membership_change.hpp"
+#include "protocol/features.hpp"
 
 namespace raft::replica {
 namespace {
@@ -37,6 +38,13 @@ Error overdue(const Caller& caller, const core::Core& core, Error usual) {
       std::holds_alternative<Change>(caller.request) && caller.event.what != Awaited::leader;
   const core::ChangeWait wait = has_begun ? core.change_waits_for() : core::ChangeWait{};
   return wait.leader ? Error{Errc::timed_out, describe(wait)} : std::move(usual);
+}
+
+/// An earlier version would take a single request for a high number of an unknown client.
+void fit_to_version(Command& command, const core::Core& core) {
+  if (!command.is_single()) return;
+  const ClusterVersion version = core.log().membership_at(core.commit()).membership->version;
+  if (!has(version, Feature::lasting_sessions)) command.sequence = 1;
 }
 
 }  // namespace
@@ -72,6 +80,7 @@ Ticket Requests::start(Caller&& caller) {
   std::optional<Error> refusal = reason_to_refuse(caller, begins);
   auto* const proposal = std::get_if<Proposal>(&caller.request);
   if (proposal != nullptr && !refusal) refusal = ask_machine(*proposal);
+  if (proposal != nullptr) fit_to_version(proposal->command, core_);
   caller.asked = sleep_.request_arrived();
   if (caller.from) core_.peer_has_clients(caller.from, caller.asked);
   const Ticket ticket = callers_.add(std::move(caller));
