@@ -197,6 +197,7 @@ TEST_CASE("the bytes of version 5 stay as they are", "[kv][pin][golden]") {
         "\x81\7\0\0\0\0\0\0\0\3\0\0\0\0\0\0\x80"s);
 
   Driver driver(Store::in_memory());
+  driver.version = 5;
   driver.apply_all({command[0], {Kind::put, "n", "v"}}, {1}, 4ns);
   const auto numbers = [](std::initializer_list<std::uint64_t> all) {
     Bytes out;

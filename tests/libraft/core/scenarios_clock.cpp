@@ -31,7 +31,9 @@ struct Dated : Cluster {
     for (const NodeId id : ids()) set_date_offset(id, offset);
   }
   void stop_all_for(Duration outage) {
-    for (const NodeId id : ids()) crash(id);
+    for (const NodeId id : ids()) {
+      if (is_up(id)) crash(id);
+    }
     pass(outage);
   }
   /// Starts these nodes, and lets the first one lead.
@@ -220,7 +222,7 @@ TEST_CASE("dates add at most a year", "[core][clock]") {
 
 // Catches an estimate of an earlier term. It would make up for an hour that was lost before a lock
 // was taken, and so end the lock an hour early.
-TEST_CASE("a voter knows nothing of a term that it has not heard", "[core][clock]") {
+TEST_CASE("a voter that has missed a term does not make up for what that term has lost", "[core][clock]") {
   Dated cluster;
   cluster.isolate(n3);
   cluster.crash(n1);
@@ -233,7 +235,7 @@ TEST_CASE("a voter knows nothing of a term that it has not heard", "[core][clock
   cluster.crash(n2);
   cluster.heal();
   cluster.resume({n1});
-  CHECK(cluster.core(n1).log().last_time() == locked);
+  CHECK(cluster.core(n1).log().last_time().since_founding < locked.since_founding + 1min);
 }
 
 TEST_CASE("the date is stored with a term's first entry, and then left alone", "[core][clock]") {

@@ -113,7 +113,8 @@ TEST_CASE("what the agreed version cannot express ends the connection", "[wire][
 }
 
 TEST_CASE("version 5 appends the cause of a refusal", "[wire][golden]") {
-  ServiceReply reply{{{4}, 5}};
+  ServiceReply reply;
+  reply.id = {{4}, 5};
   reply.refuse({Errc::conflict, "no", raft::Cause::no_successor});
   CHECK(payload_of(reply, 5) ==
         "050400000000000000050000000000000007020000006e6f00000000000000000000000000000000"

@@ -311,6 +311,8 @@ void Requests::begin(Ticket ticket, Change& change) {
 
 void Requests::begin(Ticket ticket, Transfer& transfer) {
   const Instant now = sleep_.now();
+  // If no voter can measure the outage that may follow, the log's clock continues from this entry.
+  if (context_.is_stopping() && core_.has_space() && !context_.shortage()) core_.record_time(now);
   const Result<NodeId> successor = core_.transfer_leadership(transfer.target, now);
   if (!successor) return refused(ticket, successor.error());
   if (*successor == core_.id()) return answer(ticket, Applied{});
