@@ -149,6 +149,10 @@ Cache::Awaitable<Replies> Cache::propose(Access& access, Bytes command, Shape sh
     if (applied.code() == raft::Errc::version_too_old && shape.has_options) {
       refusal.detail = "; ttl=keep and a pin for more than a minute need cluster version 5";
     }
+    if (applied.code() == raft::Errc::busy &&
+        access.session.sequence == raft::Session::single_number) {
+      refusal.detail = ", or too many of the last 30 seconds had an opaque Idempotency-Key";
+    }
     throw std::move(refusal);
   }
   if (const Fingerprint first = fingerprint_in(applied->reply);

@@ -16,6 +16,11 @@ using std::chrono::seconds;
 /// Less than what the library keeps free for the log.
 constexpr std::uint64_t little_space_bytes = 1 << 20;
 
+bool strikes_all(ActionKind kind) {
+  using enum ActionKind;
+  return kind == partition || kind == heal || kind == power_cut || kind == outage || kind == join;
+}
+
 }  // namespace
 
 void Nemesis::follow(const Schedule& schedule) {
@@ -54,12 +59,9 @@ void Nemesis::perform(const Action& action, GroupId group) {
   const bool exists = node && node.value <= world_.ids().size();
   world_.trace().event(node, "nemesis", {static_cast<std::uint64_t>(action.kind)},
                        [&] { return to_string(action); });
-  if (action.kind != ActionKind::set_rate) {
-    const bool is_of_all = action.kind == ActionKind::partition ||
-                           action.kind == ActionKind::heal ||
-                           action.kind == ActionKind::power_cut ||
-                           action.kind == ActionKind::outage || action.kind == ActionKind::join;
-    if (exists || is_of_all) world_.mark(is_of_all ? NodeId{} : node, to_string(action.kind));
+  const bool is_of_all = strikes_all(action.kind);
+  if (action.kind != ActionKind::set_rate && (exists || is_of_all)) {
+    world_.mark(is_of_all ? NodeId{} : node, to_string(action.kind));
   }
   const auto millis = milliseconds(action.amount);
   Network& network = world_.network();

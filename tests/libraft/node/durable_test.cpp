@@ -73,21 +73,21 @@ TEST_CASE("a durable machine is brought up to date from its durable index", "[no
   Host host(nodes, 1);
   host.start(test::bootstrap());
   CHECK(host.propose("one") == "1");
-  CHECK(host.propose("two", {"client", 1}) == "2");
+  CHECK(host.propose("two", {"early", 1}) == "2");
   std::optional<error_code> flushed;
   host.group->async_take_snapshot([&](error_code error) { flushed = error; });
   nodes.run_until([&] { return flushed.has_value(); });
   CHECK(*flushed == error_code());
   const raft::Index durable = host.disk.applied();
   CHECK(host.disk.read().words.size() == 2);
-  CHECK(host.propose("three", {"client", 2}) == "3");
+  CHECK(host.propose("three", {"late", 1}) == "3");
   CHECK(host.propose("four") == "4");
   CHECK(host.disk.applied() == durable);
 
   host.node.reset();  // What was not flushed is gone with the machine.
   host.start();
-  CHECK(host.propose("again", {"client", 1}) == "2");
-  CHECK(host.propose("again", {"client", 2}) == "3");
+  CHECK(host.propose("again", {"early", 1}) == "2");
+  CHECK(host.propose("again", {"late", 1}) == "3");
   CHECK(host.propose("five") == "5");
   CHECK(host.machine().words() == std::vector<std::string>{"one", "two", "three", "four", "five"});
   CHECK(host.machine().first_applied() > durable);

@@ -306,8 +306,9 @@ void write_cluster(const Place& place) {
 void check_cluster(const Place& place) {
   std::array<Process, 4> processes{{{place, 1}, {place, 2}, {place, 3}, {place, 4}}};
   for (Process& process : processes) process.expect_commands(commands_stored);
-  // The sessions remember all of them, from the snapshots and from the log.
-  for (Process& process : processes) propose_all(process, 1, commands_stored);
+  // The sessions remember all of them, from the snapshots and from the log. After a higher number,
+  // number 1 is refused.
+  for (Process& process : processes) propose_all(process, 2, commands_stored);
   propose_all(processes.back(), commands_stored + 1, commands_stored + 1);
   for (Process& process : processes) process.expect_commands(commands_stored + 1);
 }

@@ -72,7 +72,13 @@ def is_remembered(once):
     return (once["idempotency_key"], once.get("token")) != ("f3a9c1", "ci".ljust(32, "0"))
 
 
-def check_session(node, once, has_fingerprint):
+def is_overtaken(once, sessions):
+    """Whether this is number 1 of a client that has also sent number 2."""
+    name, _, number = once["idempotency_key"].rpartition(":")
+    return number == "1" and any(each["idempotency_key"] == f"{name}:2" for each in sessions)
+
+
+def check_session(node, once, has_fingerprint, is_refused):
     """A repeated request gets its first answer. The keys show later that it changes nothing."""
     where = f"node {node.number}: the session {once['idempotency_key']} "
     headers = {"Idempotency-Key": once["idempotency_key"], **bearer(once.get("token"))}
@@ -83,6 +89,8 @@ def check_session(node, once, has_fingerprint):
         base64.b64decode(once["value"]),
         headers,
     )
+    if is_refused:
+        return expect(reply.status == 409, where + f"is answered with {reply.status}, not 409")
     expect(
         (reply.status, reply.headers["ETag"]) == (once["status"], once["etag"]),
         where + f"is answered with {reply.status} {reply.headers['ETag']}, "
@@ -182,7 +190,8 @@ def check(nodes, expected):
         expect(status == right["status"], f"{right} is answered with {status}")
     for node in nodes:
         for once in filter(is_remembered, expected["sessions"]):
-            check_session(node, once, VERSIONS[expected["release"]] >= 2)
+            check_session(node, once, VERSIONS[expected["release"]] >= 2,
+                          is_overtaken(once, expected["sessions"]))
     for node in nodes:
         check_keys(node, expected)
     if "refused" in expected:
