@@ -2,7 +2,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "protocol/phrases.hpp"
+#include "replica/machine/sessions.hpp"
 #include "replica/requests/requests.hpp"
 
 namespace raft::replica {
@@ -164,6 +164,8 @@ void Requests::received(NodeId from, ProposeReply reply) {
   Caller& caller = callers_.at(*ticket);
   caller.round_trip = sleep_.last_look() - caller.sent;
   const auto error = static_cast<Errc>(reply.error);
+  // The command has had its turn in the log, so another attempt could pass later commands.
+  if (reply.cause == Cause::sessions_full) return answer(*ticket, no_room_for_session());
   // The leader refuses the rest of the chain.
   if (reply.error != 0 && caller.chain == callers_.chain()) {
     error == Errc::busy ? callers_.cut_chain(reply.id.number) : callers_.end_chain();
@@ -183,7 +185,7 @@ void Requests::received(NodeId from, ProposeReply reply) {
     return answer(*ticket, Error{error, "the state machine of node " + to_string(from) +
                                             ", the leader, does not know the command"});
   }
-  if (reply.error != 0) return refused(*ticket, {error, {}});
+  if (reply.error != 0) return refused(*ticket, {error, {}, reply.cause});
   if (reply.entry.index == Index{}) {
     ask_again_at_ = sleep_.now() + context_.options.timing.heartbeat;
     return lost(*ticket, "the leader has lost the reply, or had no room to send it");
@@ -205,7 +207,7 @@ void Requests::received(NodeId from, ServiceReply reply) {
   const auto ticket = answered_by<Change, Transfer>(from, reply.id);
   if (!ticket) return;
   if (reply.error == 0) return answer(*ticket, Applied{});
-  refused(*ticket, error_in(reply));
+  refused(*ticket, reply.refusal());
 }
 
 // --- requests that are sent again ---
