@@ -101,6 +101,7 @@ class ClientSocket {
   void received(const boost::system::error_code& error, std::size_t bytes);
   std::size_t decrypt_last(std::size_t bytes);
   void note_arrival(std::size_t bytes);
+  HttpShared::Clock::time_point date_input();
   bool has_records() const;
   void send(int writes_max);
   void send_later();
@@ -126,6 +127,9 @@ class ClientSocket {
   std::vector<Arrival> arrivals_;  // When each part of the input arrived, oldest first.
   // The input that waits in the kernel has arrived after HttpShared::stalled had this value.
   HttpShared::Clock::duration stalled_before_input_{};
+  // The same for the input that follows the next `backlog_bytes_` in the kernel.
+  HttpShared::Clock::duration stalled_after_backlog_{};
+  std::size_t backlog_bytes_ = 0;
   bool is_receiving_ = false;
   boost::system::error_code input_error_;
 

@@ -93,6 +93,7 @@ TlsFilter::Input TlsFilter::read_records(std::string& plain) {
     // SSL_read() could do the handshake too, but would not say whether that has succeeded.
     const int result = is_ready_ ? ::SSL_read(session_.get(), record.data(), int{record.size()})
                                  : ::SSL_do_handshake(session_.get());
+    ends_with_plaintext_ = result > 0 && is_ready_;
     if (result > 0) {
       if (is_ready_) plain.append(record.data(), static_cast<std::size_t>(result));
       is_ready_ = true;

@@ -43,6 +43,8 @@ class TlsFilter {
   Input decrypt(std::string_view received, std::string& plain);
   /// Whether decrypt() has kept records for its next call.
   bool has_input() const { return !kept_.empty(); }
+  /// Whether the last bytes from the socket have completed a record of plaintext.
+  bool ends_with_plaintext() const { return ends_with_plaintext_ && !has_input(); }
   /// Whether the handshake has succeeded.
   bool is_ready() const { return is_ready_; }
 
@@ -69,6 +71,7 @@ class TlsFilter {
   std::unique_ptr<ssl_st, void (*)(ssl_st*)> session_;
   bool is_ready_ = false;
   bool is_shut_down_ = false;
+  bool ends_with_plaintext_ = false;
   const char* failure_ = "";
 
   std::string_view input_;  // What OpenSSL has yet to read. Empty outside decrypt().

@@ -2,6 +2,7 @@
 import contextlib
 import signal
 import socket
+import ssl
 import time
 from collections.abc import Iterator
 
@@ -62,6 +63,69 @@ def test_only_a_write_pays_for_its_wait_during_a_pause(node: Node) -> None:
                 expect(status != 504 or reply.headers["X-KV-Applied"] == "no", reply.headers)
         expect(node.ask("GET", "/v1/kv/late?timeout=5m").status == 404, "a late write is applied")
         node.stop()
+
+
+def start_with_tls(node: Node) -> None:
+    output_of(node, "certificates", HOST)
+    node.flags = ["--tls-cert=node-1.pem", "--tls-key=node-1.key", f"--tls-ca={node.folder}/ca.pem"]
+    wait_ready([node.start("--bootstrap")], PATIENCE)
+    node.ask("PUT", "/v1/kv/first?timeout=5m", b"")
+
+
+def open_socket(node: Node) -> ssl.SSLSocket:
+    link = node.connect()
+    link.request("GET", "/livez")
+    link.getresponse().read()
+    link.sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+    return link.sock
+
+
+def put(key: str, size: int = 1) -> bytes:
+    head = f"PUT /v1/kv/{key}?timeout=1s HTTP/1.1\r\nHost: {HOST}\r\nContent-Length: {size}\r\n\r\n"
+    return head.encode() + bytes(size)
+
+
+def test_the_closing_alert_of_tls_does_not_make_a_write_young(node: Node) -> None:
+    start_with_tls(node)
+    # The node decrypts 16 records at a time, so it may find the alert only after the write.
+    sendings = {"small": [put("late/small")], "large": [put("late/large", 40_000)],
+                "records": [put("late/records", 15)[:-15], *[b"x"] * 15],
+                "pipeline": [put(f"late/{number}") for number in range(40)]}
+    links = [(open_socket(node), records, closes)
+             for records in sendings.values() for closes in (False, True)]
+    with paused(node):
+        for link, records, _ in links:
+            for record in records:
+                link.sendall(record)
+        time.sleep(1.6)
+        for link, _, closes in links:
+            link.setblocking(False)
+            with contextlib.suppress(ssl.SSLWantReadError):
+                link.unwrap()
+            if closes:
+                link.shutdown(socket.SHUT_WR)
+    for link, _, _ in links:
+        with socket.socket(fileno=link.detach()) as raw:
+            raw.settimeout(PATIENCE)
+            while raw.recv(65536):
+                pass
+    listed = node.ask("GET", "/v1/kv?prefix=late/&timeout=5m")
+    expect(listed.status == 200 and b"late/" not in listed.body, f"late writes: {listed.body!r}")
+
+
+def test_a_pipeline_that_never_runs_dry_recovers_from_a_pause(node: Node) -> None:
+    start_with_tls(node)
+    with open_socket(node) as link, link.makefile("rb") as replies:
+        with paused(node):
+            for _ in range(200):
+                link.sendall(put("key"))
+            time.sleep(1.6)
+        statuses = (line[9:12] for line in replies if line.startswith(b"HTTP/1.1 "))
+        for _, status in zip(range(2000), statuses):
+            if status != b"504":
+                break
+            link.sendall(put("key"))
+        expect(status.startswith(b"20"), f"the writes after the pause get {status!r}")
 
 
 def test_a_slow_upload_and_a_long_pipeline_do_not_pay_for_their_own_time(node: Node) -> None:
