@@ -22,7 +22,7 @@ struct Alarm final : MemoryMachine {
     if (throws) throw std::runtime_error("no time");
     told.push_back(entry.index);
     late = entry.time.since_founding - due.value();
-    if (late >= 0s && !is_stuck) due.reset();
+    if (late >= 0s && !is_stuck && told.size() >= batches) due.reset();
   }
   Bytes save() const override { return due ? std::to_string(due->count()) : ""; }
   void load(const Bytes& saved) override {
@@ -33,6 +33,7 @@ struct Alarm final : MemoryMachine {
   std::vector<Index> told;
   Duration late{0};
   std::uint32_t since_version = 1;
+  std::size_t batches = 1;  ///< The calls of on_time() that the first alarm needs.
   bool is_stuck = false;
   bool throws = false;
 };
@@ -139,13 +140,36 @@ TEST_CASE("a group sleeps until its deadline is near", "[deadlines]") {
   }
 }
 
+// Would catch a leader that takes a machine which works in batches for one that is stuck.
+TEST_CASE("timers that share a time get an entry each tick", "[deadlines]") {
+  Alarms a;
+  a.set_all(&Alarm::batches, 300U);
+  const Index set = a.set("10");
+  a.group.run_for(3s + 20ms);
+  CHECK_FALSE(a.alarm(a.leader).due);
+  CHECK(a.last().value - set.value == 300);
+  CHECK(a.warnings.empty());
+}
+
+TEST_CASE("reads add no entries for a deadline that stays", "[deadlines]") {
+  Alarms a;
+  a.set_all(&Alarm::is_stuck, true);
+  const Index set = a.set("now");
+  const Instant begun = a.group.node(a.leader).driver.time;
+  for (int reads = 0; reads < 100; ++reads) a.reads_alarm(a.leader, ReadLevel::linearizable);
+  const auto ticks = (a.group.node(a.leader).driver.time - begun) / Timing{}.tick;
+  CHECK(a.last().value - set.value <= static_cast<std::uint64_t>(ticks) + 1);
+}
+
 TEST_CASE("a deadline that does not advance gets an entry a second", "[deadlines]") {
   Alarms a;
   a.set_all(&Alarm::is_stuck, true);
   const Index set = a.set("10");
-  a.group.run_for(1min);
-  CHECK(a.last().value - set.value >= 60);
-  CHECK(a.last().value - set.value <= 70);
+  a.group.run_for(6s);
+  CHECK(a.warnings.size() == 1);
+  a.group.run_for(554s);
+  CHECK(a.last().value - set.value >= 50'055);
+  CHECK(a.last().value - set.value <= 50'065);
   REQUIRE(a.warnings.size() == 1);
   CHECK_THAT(a.warnings.front(), Catch::Contains("deadline does not advance"));
 

@@ -1,13 +1,17 @@
 #include "replica/requests/deadlines.hpp"
 
-#include <algorithm>
 #include <chrono>
+#include <string>
 #include <utility>
 
 namespace raft::replica {
 namespace {
 
-constexpr Duration deadline_pause_max = std::chrono::seconds(1);
+// A machine that works off its timers in batches looks like one that never removes its deadline.
+// So the warning comes early, and the pause only after more calls than any batches should need.
+constexpr std::uint64_t repeats_before_warning = 500;
+constexpr std::uint64_t repeats_before_pause = 50'000;
+constexpr Duration stuck_deadline_pause = std::chrono::seconds(1);
 /// The host looks at a sleeping replica once a second.
 constexpr Duration wake_before_deadline = std::chrono::seconds(2);
 
@@ -26,7 +30,7 @@ void Deadlines::look(Instant now) {
   if (!has_stood_still && !may_log(*deadline, now)) return;
   core_.record_time(now);
   if (has_stood_still && core_.has_space() && !context_.shortage()) core_.hold_reads();
-  logged_ = {core_.log().last(), deadline, now, logged_.pause};
+  logged_ = {core_.log().last(), deadline, now, logged_.repeats};
 }
 
 bool Deadlines::is_near(Instant now) const {
@@ -47,7 +51,7 @@ bool Deadlines::is_due(LogTime deadline, Instant now) const {
   return core_.is_leader() && deadline <= core_.log_time(now);
 }
 
-/// One entry is under way at a time, and a deadline that stays where it was gets fewer and fewer.
+/// One entry is under way at a time, and a deadline that stays where it was gets one a tick.
 bool Deadlines::may_log(LogTime deadline, Instant now) {
   if (logged_.entry.term != core_.term()) {
     logged_ = {};
@@ -55,17 +59,17 @@ bool Deadlines::may_log(LogTime deadline, Instant now) {
   }
   if (context_.applied < logged_.entry.index) return false;
   if (deadline > logged_.deadline) {
-    logged_.pause = {};
+    logged_.repeats = 0;
     return true;
   }
   const Duration pause =
-      std::min(std::max(2 * logged_.pause, context_.options.timing.tick), deadline_pause_max);
+      logged_.repeats < repeats_before_pause ? context_.options.timing.tick : stuck_deadline_pause;
   if (now - logged_.at < pause) return false;
-  logged_.pause = pause;
-  if (pause == deadline_pause_max && !std::exchange(has_warned_, true)) {
+  if (++logged_.repeats == repeats_before_warning && !std::exchange(has_warned_, true)) {
     RAFT_LOG(context_.ports.log, warning,
-             "the state machine's deadline does not advance, so it is told the time only once a "
-             "second; on_time() must handle all that is due");
+             "the state machine's deadline does not advance after " +
+                 std::to_string(repeats_before_warning) +
+                 " calls of on_time(), which must remove what is due, or take larger batches");
   }
   return true;
 }

@@ -29,7 +29,7 @@ class Deadlines {
     EntryId entry{};
     std::optional<LogTime> deadline{};  ///< Absent: nothing was due at some time since.
     Instant at{};
-    Duration pause{0};  ///< That it waited for, because its deadline had not advanced.
+    std::uint64_t repeats = 0;  ///< How many entries before it had the same deadline.
   };
   Logged logged_;
   bool has_warned_ = false;
