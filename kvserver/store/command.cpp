@@ -181,7 +181,9 @@ std::size_t count_operations(BytesView bytes) {
     in.take(request_bytes + (has_begun(bytes) ? begun_bytes : 0));
   }
   std::size_t count = 0;
-  for (BytesView rest = in.take(in.remaining()); !rest.empty(); ++count) {
+  for (BytesView rest = in.take(in.remaining()); !rest.empty();) {
+    // libraft would take a long list of marks for a large value.
+    if (rest.front() != static_cast<char>(Kind::mark_read)) ++count;
     rest.remove_prefix(operation_bytes(rest, format));
   }
   return count;

@@ -83,6 +83,7 @@ TEST_CASE("the log's percentage of a snapshot is from 10 to 100", "[http][option
   CHECK(count(encode(batch)) == 3);
   CHECK(count(encode(batch, 7, Index{9})) == 3);
   CHECK(count("") == 0);
+  CHECK(count(encode(Command{{Kind::mark_read, {}, "marks"}})) == 0);
   for (const char* bad : {"9", "101", "0", "-25", "0.25", "25%", "4294967321"}) {
     const auto end = ended({"--dev", std::string("--snapshot-log-percent=") + bad});
     CHECK(end.code == 2);

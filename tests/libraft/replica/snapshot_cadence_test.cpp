@@ -313,6 +313,27 @@ TEST_CASE("the operations of batches count as entries", "[replica][snapshot]") {
   CHECK(taken_after(7) == expected);
 }
 
+// Would catch a large state that is rewritten for a little log, and a long log after small values.
+TEST_CASE("small batches rewrite large values only after a quarter of their size",
+          "[replica][snapshot]") {
+  GroupOptions options;
+  options.retention.snapshot_bytes_per_entry = Ballast::bytes / 100;
+  options.retention.snapshot_log_bytes = 1000;
+  options.retention.count_operations = [](BytesView) -> std::size_t { return 10; };
+  Absent nodes(options);
+  const bool has_large_values = GENERATE(true, false);
+  if (has_large_values) nodes.write(2 * Ballast::bytes);
+  nodes.take_snapshot();
+  const std::uint64_t before = nodes.taken();
+  const auto taken_after = [&](int writes) {
+    for (; writes > 0; --writes) nodes.write(Ballast::bytes / 100);
+    nodes.group.run_for(200ms);
+    return nodes.taken() - before;
+  };
+  CHECK(taken_after(19) == (has_large_values ? 0 : 1));
+  if (has_large_values) CHECK(taken_after(20) == 1);
+}
+
 // --- after a failure ---
 
 // Would catch a pause that keeps the length to which earlier failures have doubled it.

@@ -18,15 +18,21 @@ std::uint64_t counted_bytes(const Retention& retention, std::uint64_t snapshot_b
   return snapshot_bytes * retention.snapshot_log_percent / 100;
 }
 
+/// Small operations rewrite a state of large values once their log has this fraction of its size.
+constexpr std::uint64_t large_state_divisor = 4;
+
+/// 0: the limit on entries does not grow with the state.
+std::size_t bytes_per_entry(const Retention& retention) {
+  // The ratio of the two default limits, so that both grow alike.
+  constexpr std::size_t usual = 128;
+  return retention.snapshot_bytes_per_entry.value_or(retention.snapshot_log_entries ? 0 : usual);
+}
+
 /// The number of entries that a snapshot of this size allows. Absent: the limit does not grow.
 std::optional<std::uint64_t> grown_entries(const Retention& retention,
                                            std::uint64_t snapshot_bytes) {
-  // The ratio of the two default limits, so that both grow alike.
-  constexpr std::size_t usual_bytes_per_entry = 128;
-  const std::size_t bytes_per_entry = retention.snapshot_bytes_per_entry.value_or(
-      retention.snapshot_log_entries ? 0 : usual_bytes_per_entry);
-  if (bytes_per_entry == 0) return std::nullopt;
-  return counted_bytes(retention, snapshot_bytes) / bytes_per_entry;
+  if (bytes_per_entry(retention) == 0) return std::nullopt;
+  return counted_bytes(retention, snapshot_bytes) / bytes_per_entry(retention);
 }
 
 }  // namespace
@@ -145,9 +151,14 @@ bool Snapshots::is_idle() const {
 
 void Snapshots::applied(const Entry& entry) {
   compaction_.applied(entry);
-  const auto count = context_.options.retention.count_operations;
+  const Retention& retention = context_.options.retention;
   const Command* const command = entry.command();
-  if (count != nullptr && command != nullptr) operations_ += count(command->bytes);
+  if (retention.count_operations == nullptr || command == nullptr) return;
+  const std::size_t count = retention.count_operations(command->bytes);
+  const std::size_t bytes = command->bytes.size();
+  operations_ += count;
+  if (count != 0 && bytes / count >= bytes_per_entry(retention) / large_state_divisor)
+    large_bytes_ += bytes;
 }
 
 // The machine is captured between two applies, which is quick. The file is written beside later
@@ -285,11 +296,15 @@ bool Snapshots::is_due(const LogSizes& sizes) const {
   const Retention& retention = context_.options.retention;
   const std::uint64_t bytes = sizes.bytes_since(last);
   const std::optional<std::uint64_t> operations_max = grown_entries(retention, newest_bytes());
+  // A state of small values needs a short log to start quickly. Large ones are dear to rewrite.
+  const std::uint64_t of_large_values =
+      counted_bytes(retention, std::min(large_bytes_, newest_bytes()));
+  const std::uint64_t bytes_min =
+      std::max<std::uint64_t>(retention.snapshot_log_bytes, of_large_values / large_state_divisor);
   return exceeds(bytes, log_bytes_max(retention, newest_bytes())) ||
          exceeds(distance(last, core_.applied_index()),
                  log_entries_max(retention, newest_bytes())) ||
-         (operations_max && exceeds(operations_, *operations_max) &&
-          exceeds(bytes, retention.snapshot_log_bytes));
+         (operations_max && exceeds(operations_, *operations_max) && exceeds(bytes, bytes_min));
 }
 
 // --- for peers ---

@@ -142,6 +142,9 @@ class Snapshots {
   Instant look_for_room_at_{};
   std::uint64_t read_when_verified_ = 0;
   std::uint64_t operations_ = 0;  ///< Since the last capture, by Retention::count_operations.
+  /// The bytes of all commands with large operations since the start. It estimates how much of the
+  /// state consists of large values.
+  std::uint64_t large_bytes_ = 0;
   /// How long the last capture of the state took, if there was one.
   std::optional<Duration> capture_took_;
   Instant started_at_{};  ///< When this node began its latest snapshot.
