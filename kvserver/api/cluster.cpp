@@ -8,6 +8,7 @@
 #include "kvserver/api/documents.hpp"
 #include "kvserver/api/handlers.hpp"
 #include "kvserver/api/json_text.hpp"
+#include "kvserver/input/addresses.hpp"
 #include "kvserver/input/values.hpp"
 
 namespace kv {
@@ -49,6 +50,14 @@ raft::Member parse_member(const json::value& value) {
   member.role = raft::Role::learner;
   member.promote = role == "voter";
   return member;
+}
+
+// Only for a member that is to be added. A present one may have stored any address.
+void check_addresses(const raft::Member& member) {
+  for (const std::string& text : {member.address, member.attributes}) {
+    if (input::is_dialable(text)) continue;
+    throw bad_request("no other host can dial " + text + "; name one host, and a port from 1");
+  }
 }
 
 Problem no_member(raft::NodeId id) {
@@ -172,6 +181,7 @@ void refuse_without_data(const Facts& facts, raft::NodeId id) {
 Answer add_member(Service& service, Call& call) {
   call.check_unconditional();
   const raft::Member member = parse_member(parse_body(call.request.body));
+  check_addresses(member);
   call.reading(call.limits.membership_timeout);
   const auto members = co_await service.cache().members(call.access);
   const raft::Member* const present = members.membership->find(member.id);
@@ -216,10 +226,13 @@ Answer replace_voters(Service& service, Call& call) {
     throw problem;
   }
   const std::vector<raft::NodeId> voters = members.membership->voters();
+  std::vector<raft::Member> strangers;
   for (const raft::Member& member : wanted) {
-    const bool is_new = members.membership->find(member.id) == nullptr;
-    if (is_new) co_await add(service, call, member);
+    if (members.membership->find(member.id) != nullptr) continue;
+    check_addresses(member);
+    strangers.push_back(member);
   }
+  for (const raft::Member& member : strangers) co_await add(service, call, member);
   const std::vector<raft::NodeId> newcomers = change_to(wanted, members).promote;
   co_await wait_for_newcomers(service.cache(), call.access, newcomers);
   asio::steady_timer pause(service.cache().backend().executor());

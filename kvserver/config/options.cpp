@@ -5,6 +5,7 @@
 #include <filesystem>
 #include <span>
 
+#include <libraft/node_files.hpp>
 #include <libraft/settings.hpp>
 #include "kvserver/api/call.hpp"
 #include "kvserver/api/help.hpp"
@@ -12,6 +13,7 @@
 #include "kvserver/config/exit_code.hpp"
 #include "kvserver/config/settings.hpp"
 #include "kvserver/config/usage.hpp"
+#include "kvserver/input/addresses.hpp"
 #include "kvserver/input/paths.hpp"
 #include "kvserver/input/values.hpp"
 #include "kvserver/store/command.hpp"
@@ -203,7 +205,7 @@ std::string read_members(const std::string& text, Options& to) {
     const std::size_t equals = part.find('=');
     const auto id = raft::parse_number(input::trim(part.substr(0, equals)));
     const auto address = raft::parse_address(input::trim(part.substr(equals + 1)));
-    if (id.value_or(0) == 0 || !address || is_wildcard(*address) || address->port == 0) {
+    if (id.value_or(0) == 0 || !address || !input::is_dialable(to_string(*address))) {
       return "'" + shown_text(part) +
              "' is not ID=HOST:PORT, with an id from 1 and the Raft address that others dial; for "
              "example 1=10.0.0.1:7000,2=10.0.0.2:7000,3=10.0.0.3:7000";
@@ -431,6 +433,21 @@ void check_raft_address(const Settings& settings, const Options& options) {
   }
 }
 
+// A node that has begun with such a flag in an earlier release still starts.
+void check_dialled_addresses(const Settings& settings, const Options& options,
+                             std::vector<std::string>& warnings) {
+  const auto check_one = [&](const std::string& name, const std::string& address) {
+    if (address.empty() || input::is_dialable(address)) return;
+    const std::string why =
+        "no other host can dial " + address + "; name one host, and a port from 1";
+    if (options.dev || !raft::NodeFiles(options.data).has_data()) settings.reject(name, why);
+    warnings.push_back("--" + name + ": " + why);
+  };
+  check_one("advertise-http", options.advertise_http);
+  check_one("advertise-raft", options.advertise_raft);
+  for (const raft::Address& address : options.join) check_one("join", to_string(address));
+}
+
 // The list says where a node is reached, so all nodes can have the same flags.
 void take_place_in_list(const Settings& settings, Options& options) {
   const raft::InitialMember* listed = options.listed();
@@ -623,6 +640,7 @@ std::variant<Configuration, EarlyExit> parse_options(const std::vector<std::stri
     settings.reject_unknown_variables();
     configuration.options = read_options(settings);
     const Options& options = configuration.options;
+    check_dialled_addresses(settings, options, configuration.warnings);
     warn_of_secrets(settings, configuration.warnings);
     warn_of_slips(settings, options, configuration.warnings);
     configuration.file = settings.text("config");

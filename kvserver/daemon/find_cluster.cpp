@@ -14,11 +14,13 @@
 #include <charconv>
 #include <chrono>
 #include <exception>
+#include <functional>
 #include <memory>
 #include <system_error>
 #include <thread>
 
 #include "kvserver/http/client.hpp"
+#include "kvserver/input/addresses.hpp"
 
 namespace kv {
 namespace {
@@ -162,6 +164,9 @@ raft::Result<JoinTarget> parse_join_target(std::string_view body) {
     const auto& cluster = answer.at("cluster").as_string();
     JoinTarget target{parse_cluster({cluster.data(), cluster.size()}),
                       boost::json::value_to<std::vector<std::string>>(answer.at("raft"))};
+    // libraft refuses a list with a wrong address, which one member may have stored.
+    if (std::ranges::any_of(target.raft, input::is_dialable))
+      std::erase_if(target.raft, std::not_fn(input::is_dialable));
     if (target.cluster && !target.raft.empty()) return target;
   } catch (const std::exception&) {
   }

@@ -9,6 +9,7 @@
 
 #include "replica/members/admission.hpp"
 #include "sim/world/digest.hpp"
+#include "transport/addresses.hpp"
 
 namespace raft::sim {
 namespace {
@@ -280,6 +281,7 @@ Result<LoggedMembership> SimulatedPort::await_membership(Index after, Time until
 
 Result<void> SimulatedPort::add_member(const Member& member, Time until) {
   if (!tasks_.may_act()) return {};
+  if (Result<void> checked = wire::check_newcomer(member); !checked) return checked;
   const Result<Introduction> introduction = introduce(member.address, until);
   if (!introduction) return introduction.error();
   if (auto refusal = await_replica(until)) return *std::move(refusal);
@@ -304,6 +306,8 @@ Result<Introduction> SimulatedPort::introduce(const std::string& address, Time u
 }
 
 Result<void> SimulatedPort::change_membership(const MembershipChange& change, Time until) {
+  if (const auto checked = wire::check_addresses(change); !checked)
+    return tasks_.may_act() ? checked : Result<void>{};
   return cancellable<void>("change_membership", Kind::write, until,
                            [=](replica::Replica& replica, const Answer<void>& answer) {
                              return replica.change_membership(change, answer);

@@ -17,6 +17,7 @@
 #include "sim/test_cluster/progress.hpp"
 #include "sim/test_cluster/simulated_port.hpp"
 #include "sim/test_cluster/verdict.hpp"
+#include "transport/addresses.hpp"
 
 namespace raft::sim {
 namespace {
@@ -268,6 +269,7 @@ void TestCluster::Impl::act(const std::function<void()>& function) {
 void TestCluster::Impl::await(const std::function<std::string()>& what,
                               const std::function<bool()>& condition, Duration at_most) {
   act([&] {
+    require(at_most >= Duration{0}, "the time to wait must not be negative");
     if (tasks.wait_for(condition, at_most)) return;
     throw WaitTimeout(with_seed("waited " + seconds_of(at_most) + " in vain for " + what() + '\n' +
                                 verdict.story()));
@@ -490,6 +492,8 @@ NodeId TestCluster::add_node(Founding founding) {
   impl_->act([&] {
     impl_->require(!founding.bootstrap && founding.initial_members.empty(),
                    "a new node must join the cluster, and cannot create another one");
+    if (const auto checked = wire::check_founding(founding); !checked)
+      impl_->fail(checked.error().detail);
     if (!founding.wait_to_be_added && founding.join.empty()) {
       for (const NodeId other : nodes()) founding.join.push_back(node(other).address());
     }

@@ -8,6 +8,7 @@
 #include "node/node_impl.hpp"
 #include "node/read_call.hpp"
 #include "replica/members/admission.hpp"
+#include "transport/addresses.hpp"
 
 namespace raft {
 namespace {
@@ -16,6 +17,12 @@ using boost::asio::cancellation_type;
 
 constexpr cancellation_type ends_the_waiting =
     cancellation_type::terminal | cancellation_type::partial | cancellation_type::total;
+
+Result<void> check_deadline(Duration duration) {
+  if (duration >= Duration{0}) return {};
+  return Error{Errc::invalid_argument,
+               "a deadline must not be negative; for no limit, pass raft::Duration::max()"};
+}
 
 Instant deadline_after(Duration duration) {
   return replica::after(node::boot_time_now(),
@@ -82,6 +89,12 @@ void Group::Impl::initiate(detail::Completion<Args...> done, Instant deadline, S
   to_strand(std::move(arrive), is_on_strand && !is_next);
 }
 
+template <class... Args>
+void Group::Impl::refuse(detail::Completion<Args...> done, const Error& why) {
+  const auto work = strand().work();
+  node_.make_call(std::move(done)).complete_later(why, Args{}...);
+}
+
 boost::asio::any_io_executor Group::Impl::executor_for_call() const {
   const auto work = strand().work();
   return work && !alive_.expired() ? work : node_.strand_for_call().executor();
@@ -145,6 +158,8 @@ GroupId Group::id() const { return impl_.id(); }
 boost::asio::any_io_executor Group::executor() const { return impl_.strand().executor(); }
 
 void Group::start_propose(Done<Applied> done, Bytes command, ProposeOptions options) {
+  if (const auto checked = check_deadline(options.deadline); !checked)
+    return impl_.refuse(std::move(done), checked.error());
   const Instant until = deadline_after(options.deadline);
   impl_.initiate(std::move(done), until,
                  [this, until, command = std::move(command), options = std::move(options)](
@@ -162,6 +177,8 @@ void Group::start_propose(Done<Applied> done, Bytes command, ProposeOptions opti
 
 void Group::start_read(Done<> done, ReadLevel level, Duration deadline,
                        std::function<void(Index)> function) {
+  if (const auto checked = check_deadline(deadline); !checked)
+    return impl_.refuse(std::move(done), checked.error());
   const Instant until = deadline_after(deadline);
   impl_.initiate(
       std::move(done), until,
@@ -177,6 +194,8 @@ void Group::start_read(Done<> done, ReadLevel level, Duration deadline,
 }
 
 void Group::start_change(Done<> done, MembershipChange change) {
+  if (const auto checked = wire::check_addresses(change); !checked)
+    return impl_.refuse(std::move(done), checked.error());
   impl_.initiate(
       std::move(done), deadline_after({}),
       [this, change = std::move(change)](node::Call<> call, const Impl::Ticket&) mutable {
@@ -186,6 +205,8 @@ void Group::start_change(Done<> done, MembershipChange change) {
 }
 
 void Group::start_add(Done<> done, Member member) {
+  if (const auto checked = wire::check_newcomer(member); !checked)
+    return impl_.refuse(std::move(done), checked.error());
   impl_.initiate(
       std::move(done), deadline_after({}),
       [this, member = std::move(member)](node::Call<> call, const Impl::Ticket& ticket) mutable {

@@ -45,6 +45,9 @@ class Group::Impl final {
   /// caller cancel it. Any thread.
   template <class Start, class... Args>
   void initiate(detail::Completion<Args...> done, Instant deadline, Start start);
+  /// Completes a call whose arguments are wrong. Any thread.
+  template <class... Args>
+  void refuse(detail::Completion<Args...> done, const Error& why);
   std::uint64_t ask_for_introduction(Member member, node::Call<> call, Ticket ticket);
   replica::Done done_changing(node::Call<> call);
   /// Only during a run.

@@ -4,8 +4,11 @@
 #include <cstdio>
 #include <utility>
 
+#include <libraft/node_files.hpp>
 #include "node/node_impl.hpp"
+#include "server/port.hpp"
 #include "storage/posix.hpp"
+#include "transport/addresses.hpp"
 #include "util/threads.hpp"
 
 namespace raft {
@@ -31,6 +34,10 @@ void make_paths_absolute(NodeOptions& options) {
     *file = storage::absolute_path(*file);
   }
 }
+
+// A refused stop would leave the program waiting for its threads. And a negative time may be a
+// spent budget as well as the overflow of "no limit", so pending requests get what a Server gives.
+Duration usable_grace(Duration grace) { return grace < Duration{0} ? detail::stop_grace : grace; }
 
 // Asio registers a context's scheduler under its type if RTTI is on, and else under its id. If the
 // program and the library differ in that, Asio's sockets and timers hang or crash.
@@ -73,6 +80,11 @@ Result<std::unique_ptr<Node>> Node::open_on(const Executor& executor, NodeOption
       return Error{Errc::invalid_argument, "other nodes cannot dial " + options.listen +
                                                ": set advertise to an address that they can"};
     }
+  }
+  // An earlier release may have stored a wrong address. start_group() finds out.
+  if (const auto checked = wire::check_advertised(options.advertise);
+      !checked && !NodeFiles(options.data_dir).has_data()) {
+    return checked.error();
   }
   make_paths_absolute(options);
   util::Log log = log_of(options);
@@ -117,7 +129,7 @@ void Node::start_stop_group(detail::Completion<> done, GroupId id, Duration grac
   impl_->strand().post(
       [impl = impl_.get(), alive = impl_->alive(), id, grace, call = std::move(call)]() mutable {
         if (alive.expired()) return call.complete_later(node::node_stopped());
-        impl->stop_group(id, grace, std::move(call));
+        impl->stop_group(id, usable_grace(grace), std::move(call));
       });
 }
 
@@ -128,7 +140,7 @@ void Node::start_stop(detail::Completion<> done, Duration grace) {
   auto stop = [impl = impl_.get(), alive = impl_->alive(), grace,
                call = std::move(call)]() mutable {
     if (alive.expired()) return call.complete_later(node::node_stopped());
-    impl->stop(grace, std::move(call));
+    impl->stop(usable_grace(grace), std::move(call));
   };
   // Calls that were made before this one get their grace period.
   if (impl_->has_calls_in_transit()) return impl_->strand().post(std::move(stop));
@@ -153,7 +165,10 @@ void Node::identify(std::string address,
   };
   impl_->strand().post([impl = impl_.get(), alive = impl_->alive(), address = std::move(address),
                         answer = std::move(answer)] {
-    if (!alive.expired()) impl->transport().introduce(address, GroupId{}, std::nullopt, answer);
+    if (alive.expired()) return;
+    if (const auto checked = wire::check_dialable(address); !checked)
+      return answer(checked.error());
+    impl->transport().introduce(address, GroupId{}, std::nullopt, answer);
   });
 }
 

@@ -6,6 +6,7 @@
 
 #include <libraft/settings.hpp>
 #include "node/clock.hpp"
+#include "transport/addresses.hpp"
 #include "transport/tcp/socket_options.hpp"
 #include "util/assert.hpp"
 
@@ -258,6 +259,10 @@ replica::Home Node::Impl::home() const {
 
 void Node::Impl::introduce_to(const std::string& address) {
   if (address == this->address()) return;
+  if (const auto checked = wire::check_dialable(address); !checked) {
+    RAFT_LOG(log_, warning, "introduce_to() does nothing: " + checked.error().detail);
+    return;
+  }
   transport_.introduce(address, GroupId{}, std::nullopt, [](const Result<Introduction>&) {});
 }
 

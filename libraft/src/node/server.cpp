@@ -8,7 +8,6 @@
 #include <chrono>
 #include <filesystem>
 #include <future>
-#include <set>
 #include <string>
 #include <thread>
 #include <utility>
@@ -18,8 +17,10 @@
 #include <libraft/node.hpp>
 #include <libraft/offline.hpp>
 #include <libraft/session_pool.hpp>
+#include <libraft/settings.hpp>
 #include "node/pending_call.hpp"
 #include "server/port.hpp"
+#include "transport/addresses.hpp"
 #include "util/mutex.hpp"
 #include "util/threads.hpp"
 
@@ -53,13 +54,15 @@ ServerOptions completed(ServerOptions options) {
     throw invalid("node " + std::to_string(options.id) + " is not among the members " +
                   names_of(options.members) + ": add its own address to the list");
   }
-  options.node.advertise = own->second;
+  // A lone member may ask for any free port.
+  const Result<Address> address = parse_address(own->second);
+  const bool takes_any_port =
+      options.members.size() == 1 && address && address->port == 0 && !is_wildcard(*address);
   if (options.node.listen.empty()) options.node.listen = own->second;
-  std::set<std::string> addresses;
-  for (const auto& [id, address] : options.members) {
-    if (!addresses.insert(address).second) throw invalid("two members have the address " + address);
-    options.group.founding.initial_members.push_back({{id}, address});
-  }
+  options.node.advertise = takes_any_port && options.node.listen == own->second ? "" : own->second;
+  std::vector<InitialMember>& initial = options.group.founding.initial_members;
+  for (const auto& [id, listed] : options.members) initial.push_back({{id}, listed});
+  wire::check_distinct(initial).value();
   return options;
 }
 

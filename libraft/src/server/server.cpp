@@ -135,7 +135,6 @@ Result<Applied> Server::Impl::propose_in_own_session(const Bytes& command, Propo
 
 void Server::Impl::add(const Member& member, Duration deadline) {
   const Time until = begin_call(deadline);
-  if (!member.id) throw invalid("0 is no id of a node");
   // timed_out is retried too, because the new node may still be starting.
   value_of(retried(
       until, [&] { return port_->add_member(member, until); },

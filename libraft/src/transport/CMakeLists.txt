@@ -1,5 +1,6 @@
 raft_layer(wire TOGETHER
   SOURCES
+    addresses.cpp
     connection_machine.cpp
     frame.cpp
     links/backoff.cpp

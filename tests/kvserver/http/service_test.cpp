@@ -491,6 +491,18 @@ TEST_CASE("members are added and removed", "[http][service]") {
   CHECK(taken.body.find("DELETE /v1/cluster/members/4") != std::string::npos);
 }
 
+TEST_CASE("a new member needs addresses that others can dial", "[http][service]") {
+  Fixture f;
+  f.backend.set_members({{1}});
+  const std::string wrong = GENERATE(R"({"id":5,"raft":"0.0.0.0:7004","http":"a:6004"})",
+                                     R"({"id":5,"raft":"a:7004","http":"[::]:6004"})",
+                                     R"({"id":5,"raft":"a:7004","http":"a:0"})");
+  CHECK(f.serve(Method::post, "/v1/cluster/members", wrong).status == 400);
+  const std::string voters = R"([{"id":4,"raft":"a:7003","http":"a:6003"},)" + wrong + "]";
+  CHECK(f.serve(Method::put, "/v1/cluster/members?timeout=1ms", voters).status == 400);
+  CHECK(f.backend.added.empty());
+}
+
 // Three nodes are replaced by three others: one change, and none before the newcomers are ready.
 TEST_CASE("all voters are replaced at once", "[http][service]") {
   Fixture f;

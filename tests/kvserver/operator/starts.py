@@ -179,6 +179,15 @@ def test_data_at_another_level_yields_no_empty_cluster(one: Node) -> None:
     expect_data(one.start("--bootstrap"))
 
 
+def test_a_member_starts_with_flags_that_a_new_node_may_not_have(one: Node) -> None:
+    flags = ["--advertise-http=localhost:0", "--join=localhost:0"]
+    expect(one.exit_code_of_start("--bootstrap", flags[0]) == 2, "a new node takes the port 0")
+    wait_ready([one.start("--bootstrap")], PATIENCE)
+    one.stop()
+    wait_ready([one.start(*flags)], PATIENCE)
+    wait_logged(one, "no other host can dial localhost:0")
+
+
 def test_a_copy_gets_back_its_modes(one: Node) -> None:
     fill([one.start("--bootstrap", "--store=rocksdb")])
     one.stop()

@@ -15,6 +15,7 @@ TEST_CASE("each wrong option is refused with its reason", "[replica][options]") 
       [](TunedOptions& to) { to.timing.tick = 2 * to.timing.heartbeat; },
       [](TunedOptions& to) { to.timing.election_timeout = 2 * to.timing.heartbeat; },
       [](TunedOptions& to) { to.timing.election_timeout = hours(1); },
+      [](TunedOptions& to) { to.timing.heartbeat = Duration::max() / 2; },
       [](TunedOptions& to) { to.tuning.snapshot_retry = {}; },
       [](TunedOptions& to) { to.tuning.snapshot_retry = 2 * to.tuning.snapshot_patience; },
       [](TunedOptions& to) { to.tuning.snapshot_patience = hours(25); },

@@ -27,7 +27,8 @@ else()
   # A sanitizer's own clock_gettime would hide the simulator's.
   raft_test(test_cluster_dates_test SOURCES dates_test.cpp USES libraft::sim)
 
-  raft_test(test_cluster_real_test SOURCES real_test.cpp USES libraft::sim libraft::raft)
+  raft_test(test_cluster_real_test SOURCES real_test.cpp twins_test.cpp
+    USES libraft::sim libraft::raft)
 
   # The test runs without arguments, and the bench with the argument "bench".
   add_executable(two_worlds EXCLUDE_FROM_ALL ../../kvserver/system/two_worlds.cpp)

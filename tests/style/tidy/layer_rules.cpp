@@ -31,7 +31,7 @@ const Layers& layers() {
       {"transport/tcp", {"util", "protocol", "transport"}},
       {"replica", {"util", "protocol", "core", "storage"}},
       {"server", {"util"}},
-      {"node/control", {"util", "storage"}},
+      {"node/control", {"util", "storage", "transport"}},
       {"node",
        {"util", "protocol", "core", "storage", "storage/rocks", "legacy", "transport",
         "transport/tcp", "replica", "server", "node/control"}},

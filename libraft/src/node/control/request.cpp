@@ -8,6 +8,7 @@
 #include <map>
 
 #include <libraft/settings.hpp>
+#include "transport/addresses.hpp"
 
 namespace raft::control {
 namespace {
@@ -96,7 +97,8 @@ Result<void> assign_addresses(const std::vector<std::string>& texts, Request& re
     const Result<Address> address = parse_address(text);
     // The error begins with the text in quotes.
     if (!address) return misuse(shown(text) + address.error().detail.substr(text.size() + 2));
-    if (is_wildcard(*address) || address->port == 0) return misuse("no node can dial " + text);
+    if (const auto checked = wire::check_dialable(text); !checked)
+      return misuse(checked.error().detail);
     request.addresses.push_back(to_string(*address));
   }
   return {};

@@ -14,7 +14,7 @@ Error invalid(const std::string& what) { return {Errc::invalid_argument, what}; 
 
 Result<void> check_timing(const Timing& timing, const core::Tuning& tuning) {
   if (timing.tick <= Duration{0} || timing.heartbeat < timing.tick ||
-      timing.election_timeout < 3 * timing.heartbeat ||
+      timing.election_timeout / 3 < timing.heartbeat ||
       timing.election_timeout > core::lease_asked_max) {
     return invalid("timing: tick <= heartbeat, 3 heartbeats <= election timeout <= 1 minute");
   }
