@@ -2,8 +2,8 @@
 from .cache import (AsyncCache, AsyncWatch, Cache, CacheError, ConditionFailed, Entry, Event,
                     Listing, RequestFailed, Response, Result, Watch)
 from .lock import AsyncLock, Lock, LockLost
-from .recipes import NearCache, is_allowed
+from .recipes import NearCache, Quota, count_request, is_allowed
 
 __all__ = ["AsyncCache", "AsyncLock", "AsyncWatch", "Cache", "CacheError", "ConditionFailed",
-           "Entry", "Event", "Listing", "Lock", "LockLost", "NearCache", "RequestFailed",
-           "Response", "Result", "Watch", "is_allowed"]
+           "Entry", "Event", "Listing", "Lock", "LockLost", "NearCache", "Quota", "RequestFailed",
+           "Response", "Result", "Watch", "count_request", "is_allowed"]

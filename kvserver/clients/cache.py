@@ -34,6 +34,7 @@ ANSWERS = (404, 410, 412)  # The caller handles these like a success.
 RETRYABLE = (500, 503, 504)  # Of kvserver's own statuses. A proxy's 502 is retried too.
 
 _CALLS_MAX = 64  # In flight for one Cache, apart from watches and long polls.
+_SPARE_CONNECTIONS_MAX = 8  # So many stay open after a burst of calls of locks.
 _BATCH_OPERATIONS_MAX = 128
 _QUERY_KEYS_MAX = 127  # A query has up to 128 parameters, and one of them is the timeout.
 _QUERY_BYTES_MAX = 7000  # Proxies commonly refuse a request line above 8 KiB.
@@ -304,6 +305,8 @@ def _take_headers(query: dict[str, object]) -> dict[str, str]:
     headers = {}
     if query.get("cas") == "*":  # Only the header can demand that the key exists.
         headers["If-Match"] = str(query.pop("cas"))
+    if "prefer" in query:
+        headers["Prefer"] = str(query.pop("prefer"))
     return headers
 
 
@@ -492,7 +495,7 @@ def _usual_head(method: str, url: SplitResult, target: str, length: int,
     """Returns None for a request that needs http.client's checks and conversions."""
     lines = f"Content-Length: {length}\r\n" if length or method != "GET" else ""
     for name, value in headers.items():
-        if (name not in ("Authorization", "Idempotency-Key") or type(value) is not str
+        if (name not in ("Authorization", "Idempotency-Key", "Prefer") or type(value) is not str
                 or not value.isprintable()):
             return None
         lines += f"{name}: {value}\r\n"
@@ -629,6 +632,7 @@ class _Session:
         self.is_opening = False  # While true, it has sent only the opening of a name.
         self.may_be_stale = False  # The attempt reuses a connection, and has no answer yet.
         self.caller: _Caller | None = None  # Of the present call.
+        self.is_spare = True  # Only calls of locks have used it, and no queue bounds their number.
         self.name, self.sequence, self.name_expires = "", 0, -math.inf
 
     def next_idempotency_key(self) -> str:
@@ -698,7 +702,8 @@ class _Turn:
             if caller.has_left:
                 self.session.disconnect()  # A late interruption must not hit the next call.
         self.session.limits, self.session.caller = _USUAL_LIMITS, None
-        self.pool.idle.append(self.session)
+        self.session.is_spare &= self.call.terms.patience is not None
+        self.pool.take_back(self.session)
         if self.is_queued:
             self._leave_queue()
 
@@ -737,6 +742,8 @@ class _Pool:
         self.slow_until = -math.inf  # Until this time, all attempts get the full timeout.
         self.breaker = _Breaker()
         self.watches: weakref.WeakValueDictionary[int, Watch] = weakref.WeakValueDictionary()
+        self.waits: weakref.WeakValueDictionary[int, _Caller] = weakref.WeakValueDictionary()
+        self.background: dict[float | None, Any] = {}  # The threads of lock.py.
 
     def in_use(self) -> _Session | None:
         session = _session_in_use.get()
@@ -750,7 +757,18 @@ class _Pool:
             self.idle.append(_Session(self))
         return last[0]
 
+    def take_back(self, session: _Session) -> None:
+        newest = self.idle[-_SPARE_CONNECTIONS_MAX:] if session.is_spare else ()
+        if len(newest) == _SPARE_CONNECTIONS_MAX and newest[0].connection:
+            session.disconnect()
+            self.idle.insert(0, session)  # Its client name still serves in the next burst.
+        else:
+            self.idle.append(session)
+
     def close(self) -> None:
+        for wait in self.waits.valuerefs():
+            if caller := wait():
+                caller.leave()
         for reference in self.watches.valuerefs():
             if watch := reference():
                 watch.close()
@@ -800,7 +818,7 @@ class Cache:
         return {**vars(self), "_context": None, "_pools": {}, "_file_token": ""}
 
     def close(self) -> None:
-        """Ends the watches, and closes the idle connections. A later call connects again."""
+        """Ends the watches and the waits for locks, and disconnects. Later calls connect again."""
         self._pool().close()
 
     def get(self, key: Key) -> bytes | None:
@@ -913,7 +931,7 @@ class Cache:
     def fill_once(self, key: Key, compute: Callable[[], Value], ttl: Ttl = 300) -> bytes:
         """Returns the key's value. If it has none, one caller computes it while the others wait."""
         key = _key_text(key)
-        lock = "fill/" + key
+        lock, wait = "fill/" + key, None
         _check_fill_ttl(ttl)
         while True:
             response = self.send("GET", "kv/" + key)
@@ -929,7 +947,10 @@ class Cache:
             if response.status != 412:
                 break
             # Another client computes the value, and releases the lock also if that fails.
+            wait = wait or self._begin_wait()
             self._await_release(lock, response, 2)
+            if wait.has_left:
+                raise self._closed()
         taken_at = _change_index(self._check(response))
         try:
             value = self.get(key)  # The previous holder of the lock may have just set it.
@@ -1044,6 +1065,15 @@ class Cache:
             return response
         session.name, session.sequence, session.is_opening = name, 1, False
         return None
+
+    def _begin_wait(self) -> _Caller:
+        """Returns a caller that leaves when the client is closed."""
+        caller = _Caller()
+        self._pool().waits[id(caller)] = caller
+        return caller
+
+    def _closed(self) -> CacheError:
+        return _failure(self.nodes[0], ConnectionAbortedError("the client was closed"), "no")
 
     def _await_release(self, lock: str, refusal: Response, seconds: float) -> None:
         """Waits up to `seconds` for a change of the lock that has caused the refusal."""
@@ -1605,11 +1635,14 @@ class AsyncCache:
             return value
         # The tasks that miss one key take turns, so that they need one thread and one long poll.
         fill = self._workers().fills.setdefault((loop, _key_bytes(key)), _Fill(asyncio.Lock()))
+        wait = self.cache._begin_wait()
         await fill.lock.acquire()
         turn = contextlib.ExitStack()
         turn.callback(fill.lock.release)
         try:
             if fill.begun <= made:  # The value may have been deleted before this call was made.
+                if wait.has_left:
+                    raise self.cache._closed()
                 turn.callback(loop.call_later(_FILL_SECONDS, turn.close).cancel)
                 begun, work = time.monotonic(), lambda: self.cache.fill_once(key, computed, ttl)
                 fill.value, fill.begun = await _run_apart(work, caller, begun - made), begun

@@ -6,25 +6,32 @@ import contextlib
 import contextvars
 import copy
 import functools
+import inspect
 import math
 import os
+import sys
 import threading
 import time
-from typing import TYPE_CHECKING, Any, Callable, Iterator
+import weakref
+from typing import TYPE_CHECKING, Any, Callable, Iterator, NamedTuple, Sequence
 
 # A copy of this file finds cache.py on the search path, also from within a package.
 if TYPE_CHECKING or __package__ == "kvserver_client":
-    from .cache import (AsyncCache, Cache, CacheError, Key, RequestFailed, Seconds, Ttl, Value,
-                        _Abandoned, _Caller, _change_index, _in_own_thread, _is_outage,
-                        _result_of, _run_apart, _seconds, _under, as_bytes)
+    from .cache import (_BATCH_OPERATIONS_MAX, AsyncCache, Cache, CacheError, Key, RequestFailed,
+                        Response, Seconds, Ttl, Value, _Abandoned, _change_index, _duration_text,
+                        _in_own_thread, _is_outage, _result_of, _run_apart, _seconds, _under,
+                        as_bytes)
 else:
-    from cache import (AsyncCache, Cache, CacheError, Key, RequestFailed, Seconds, Ttl, Value,
-                       _Abandoned, _Caller, _change_index, _in_own_thread, _is_outage,
-                       _result_of, _run_apart, _seconds, _under, as_bytes)
+    from cache import (_BATCH_OPERATIONS_MAX, AsyncCache, Cache, CacheError, Key, RequestFailed,
+                       Response, Seconds, Ttl, Value, _Abandoned, _change_index, _duration_text,
+                       _in_own_thread, _is_outage, _result_of, _run_apart, _seconds, _under,
+                       as_bytes)
 
 _VALID_SHARE = 0.9  # Of the ttl. The rest allows for drift between the clocks.
 _RENEWAL_SHARE = 1 / 3
+_JITTER_SHARE = 0.02  # The date may gain so much on the boot's clock without a sleep.
 _FAILOVER_SECONDS = 4  # Even with a shorter timeout, `acquire` must get past a node that hangs.
+_POLL_SECONDS = 2
 
 
 class LockLost(RuntimeError):
@@ -32,16 +39,25 @@ class LockLost(RuntimeError):
 
 
 def _now() -> float:
-    """Linux's monotonic clock stands still while the machine is suspended."""
+    """The boot's clock. Linux's monotonic clock stands still while the machine is suspended."""
     if hasattr(time, "CLOCK_BOOTTIME"):
         return time.clock_gettime(time.CLOCK_BOOTTIME)
     return time.monotonic()
 
 
+class _Moment(NamedTuple):
+    boot: float
+    date: float  # Only the date counts a sleep of macOS, or a pause of a virtual machine.
+
+    @staticmethod
+    def now() -> _Moment:
+        return _Moment(_now(), time.time())
+
+
 class _Lease:
     """One acquisition of a lock, with its deadline and its requests. Its end is final."""
 
-    def __init__(self, lock: _BaseLock, number: int, begun: float) -> None:
+    def __init__(self, lock: _BaseLock, number: int, begun: _Moment) -> None:
         self.cache, self.key, self.ttl, self.number = lock._cache, lock.key, lock.ttl, number
         self.seconds, self.pid = _seconds(lock.ttl), os.getpid()
         # When the last successful call began its first attempt, since a retry can get the response
@@ -49,23 +65,36 @@ class _Lease:
         self.renewed_at = begun
         self.ends_at_latest = _now() + lock._max_hold
         self.has_ended, self.is_released = False, False
-        # These tell which of a shared Lock's users the lease belongs to.
-        self.thread, self.is_claimed = threading.get_native_id(), True
-        self.is_in_doubt = False  # Its holder may have called `release`.
+        self.is_gone = False  # The cluster has said that the key is no longer ours.
+        self.can_block_end: Callable[[], bool] = lambda: False  # Without a block, it is False.
+        self.failure: Exception | None = None  # Of the last renewal in the background.
 
     def seconds_left(self) -> float:
-        deadline = min(self.renewed_at + _VALID_SHARE * self.seconds, self.ends_at_latest)
+        deadline = min(self.renewed_at.boot + _VALID_SHARE * self.seconds, self.ends_at_latest)
         left = deadline - _now()
-        if left <= 0 or self.pid != os.getpid():  # A child cannot see its parent release the lock.
+        # A child cannot see its parent release the lock.
+        if left <= 0 or self.is_gone or self.pid != os.getpid():
             self.has_ended = True
         return 0 if self.has_ended else left
 
-    def renewal_due_in(self) -> float:
-        return self.renewed_at + _RENEWAL_SHARE * self.seconds - _now()
+    def is_suspended(self) -> bool:
+        """Whether only the date says that the lease has run out."""
+        boot, date = self.renewed_at
+        age = time.time() - date
+        return (age >= _VALID_SHARE * self.seconds and self.seconds_left() > 0
+                and age - (_now() - boot) > _JITTER_SHARE * self.seconds)
 
-    def renew(self, cache: Cache | None = None) -> None:
+    def is_held(self) -> bool:
+        if self.is_suspended():
+            _Renewer.of(self).confirm(self)
+        return not self.is_suspended() and self.seconds_left() > 0
+
+    def renewal_due_in(self) -> float:
+        return self.renewed_at.boot + _RENEWAL_SHARE * self.seconds - _now()
+
+    def renew(self) -> None:
         try:
-            self.renew_with(cache=cache)
+            self.renew_with()
         except RequestFailed as error:
             if self.seconds_left():
                 raise
@@ -73,131 +102,354 @@ class _Lease:
         if not self.seconds_left():
             raise self.lost()
 
-    def renew_with(self, *operations: dict[str, Any], cache: Cache | None = None) -> None:
+    def renew_with(self, *operations: dict[str, Any]) -> None:
         """Raises LockLost only if it is certain that nothing was written."""
-        begun, left = _now(), self.seconds_left()
-        if not left:
+        if not self.seconds_left():
             raise self.lost()
-        renewal = {"op": "touch", "key": self.key, "cas": self.number, "ttl": self.ttl}
         try:
-            with self._within(left):
-                (cache or self.cache).batch([renewal, *operations])
+            _renew(self.cache, [self], *operations)
         except CacheError as error:
-            if error.status in (410, 412):  # A 410 is applied, but the lock has changed since.
-                self.has_ended = True
             if error.applied == "no" and not self.seconds_left():
                 raise self.lost() from error
             if error.status != 410:
                 raise
-        if self.seconds_left():
-            self.renewed_at = max(self.renewed_at, begun)
 
     def is_lost(self) -> bool:
         if left := self.seconds_left():
             try:
-                with self._within(left):
+                with _within(self.cache, left):
                     entry = self.cache.entry(self.key)
                 if not entry or entry.index != self.number:
-                    self.has_ended = True
+                    self.is_gone = True
             except RequestFailed:
                 if self.seconds_left():
                     raise
         return not self.seconds_left()
 
-    def end(self) -> Callable[[], bool]:
-        """Ends the lease before a successor can begin. The result frees the lock in the cluster."""
-        deadline = _now() + self.seconds_left()
+    def end(self, patience: float = math.inf) -> Callable[[], bool]:
+        """Ends the lease at once. The result frees the key, and tells whether the lock was held."""
+        left = self.seconds_left()
+        may_exist = not (self.is_released or self.is_gone) and self.pid == os.getpid()
         self.has_ended = self.is_released = True
 
         def free() -> bool:
-            if (left := deadline - _now()) <= 0:
+            seconds = min(patience, left or min(self.cache._attempt_timeout, 1))
+            try:
+                return may_exist and self.delete(self.cache, seconds) and left > 0
+            except RequestFailed:
+                _Deleter.of(self).add(self)
+                if left:
+                    raise
                 return False
-            with self._within(left), _under(caller=None):
-                return self.cache.send("DELETE", "kv/" + self.key, cas=self.number).status < 300
 
         return free
+
+    def delete(self, cache: Cache, seconds: float) -> bool:
+        with _within(cache, seconds), _under(caller=None):
+            return cache.send("DELETE", "kv/" + self.key, cas=self.number).status < 300
 
     def lost(self) -> LockLost:
         return LockLost(f"the lock {self.key} is no longer ours")
 
-    def _within(self, seconds: float) -> contextlib.AbstractContextManager[None]:
-        return _under(patience=self.cache.patience, deadline=time.monotonic() + seconds)
+
+def _within(cache: Cache, seconds: float) -> contextlib.AbstractContextManager[None]:
+    return _under(patience=cache.patience, deadline=time.monotonic() + seconds)
 
 
-class _Block:
-    """Renews a lease on a thread of its own while a `with` block runs."""
+def _renew(cache: Cache, leases: Sequence[_Lease], *operations: dict[str, Any]) -> None:
+    """Renews the leases and applies the operations, in one transaction."""
+    begun = _Moment.now()
+    renewals = [{"op": "touch", "key": each.key, "cas": each.number, "ttl": each.ttl}
+                for each in leases]
+    try:
+        with _within(cache, min(each.seconds_left() for each in leases)):
+            cache.batch([*renewals, *operations])
+    except CacheError as error:
+        # A 410 is applied, but a lock has changed since. A later operation has its own conditions.
+        if len(leases) == 1 and error.status in (410, 412) and not error.problem.get("operation"):
+            leases[0].is_gone = True
+        raise
+    for each in leases:
+        if each.seconds_left():
+            each.renewed_at = max(each.renewed_at, begun)
 
-    def __init__(self, lock: _BaseLock, lease: _Lease) -> None:
-        self.lock, self.lease = lock, lease
-        self.failure: Exception | None = None  # Of the last renewal.
-        self._caller, self._is_over = _Caller(), threading.Event()
-        self._thread = threading.Thread(target=self._keep, name="kvserver-lock", daemon=True)
-        self._thread.start()
 
-    def end(self, is_raising: bool) -> Callable[[], None]:
-        """Stops the renewals at once. The result does the rest, which may wait."""
-        lease, was_released = self.lease, self.lease.is_released
-        if lease.pid != os.getpid():
-            return lambda: None
-        left, free = lease.seconds_left(), self.lock._end(lease)
-        ends = _now() + left
-        self._caller.leave()
-        self._is_over.set()
+class _Background:
+    """A thread of one client, which runs only while it has leases to look after."""
 
-        def finish() -> None:
-            try:
-                was_held = free()
-            except CacheError:  # The block has run under the lock, which now expires.
-                was_held = True
-            self._thread.join(max(ends - _now(), 0.1))
-            if not (was_held or was_released or is_raising):
-                raise lease.lost() from self.failure
+    def __init__(self) -> None:
+        self.leases: dict[_Lease, float] = {}  # With the time at which each was added.
+        self.guard = threading.RLock()  # The garbage collector can end a block at any point.
+        self.thread: threading.Thread | None = None
+        self.has_news = threading.Event()
 
-        return finish
+    def add(self, lease: _Lease) -> None:
+        with self.guard:
+            self.leases.setdefault(lease, _now())
+            if not (self.thread and self.thread.is_alive()) and not sys.is_finalizing():
+                self.thread = threading.Thread(target=contextvars.Context().run, daemon=True,
+                                               args=(self._run, lease.cache), name="kvserver-lock")
+                self.thread.start()
 
-    def _keep(self) -> None:
-        lease, cache = self.lease, None
+    def step(self, cache: Cache) -> float:
+        """Does the work that is due, and returns the seconds until there is more."""
+        raise NotImplementedError
+
+    def _run(self, client: Cache) -> None:
+        # Under gevent, a connection works only on the thread that has made it.
+        with contextlib.closing(copy.copy(client)) as cache:
+            while True:
+                self.has_news.clear()
+                vars(cache).update(vars(client), _pools=cache._pools, nodes=cache.nodes)
+                self.has_news.wait(min(self.step(cache), 1))  # It does not count a suspension.
+                with self.guard:
+                    if not self.leases:
+                        self.thread = None
+                        return
+
+
+class _Renewer(_Background):
+    """Renews leases in batches, until they end."""
+
+    def __init__(self, seconds: float) -> None:
+        super().__init__()
+        self.pause_max = seconds / 32  # A lease that is added wakes no thread.
+        self.suspended_at = math.inf  # Since when holders have waited in `confirm`.
+
+    @staticmethod
+    def of(lease: _Lease) -> _Renewer:
+        """Only similar ttls share a thread, since a long lease may wait long for a hung node."""
+        seconds = 2.0 ** math.frexp(lease.seconds)[1]
+        renewer: _Renewer = lease.cache._pool().background.setdefault(seconds, _Renewer(seconds))
+        return renewer
+
+    def confirm(self, lease: _Lease) -> None:
+        """Waits for a renewal of the suspended lease. In an outage, all callers share 1 s."""
+        self.add(lease)
+        self.has_news.set()
+        self.suspended_at = min(self.suspended_at, _now())
+        ends = self.suspended_at + 1
+        while lease.is_suspended() and _now() < ends:
+            time.sleep(0.005)
+
+    def step(self, cache: Cache) -> float:
+        due_in: dict[_Lease, float] = {}
+        for lease in list(self.leases):
+            if not lease.seconds_left():
+                del self.leases[lease]
+            elif lease.is_suspended():
+                due_in[lease] = 0
+            elif lease.can_block_end():
+                due_in[lease] = lease.renewal_due_in()
+        if (first := min(due_in.values(), default=math.inf)) > 0:
+            self.suspended_at = math.inf
+            return min(first, self.pause_max)
+        # Those that are half due come along, so that the leases fall into step.
+        due = sorted((each for each in due_in if due_in[each] < _RENEWAL_SHARE / 2 * each.seconds),
+                     key=due_in.__getitem__)
+        for at in range(0, len(due), _BATCH_OPERATIONS_MAX):
+            self._renew(cache, due[at:at + _BATCH_OPERATIONS_MAX])
+        return 0.1 if any(each.failure for each in due) else 0
+
+    def _renew(self, cache: Cache, leases: list[_Lease]) -> None:
+        if not (leases := [each for each in leases if each.seconds_left()]):
+            return
+        failure = None
         try:
-            while lease.seconds_left():
-                if (due_in := lease.renewal_due_in()) <= 0:
-                    cache = cache or self._own_cache()
-                    due_in = 0 if self._renew(cache) else 0.1
-                if self._is_over.wait(min(due_in, 1)):  # This wait does not count a suspension.
-                    return
-        finally:
-            if cache:
-                cache.close()
-
-    def _own_cache(self) -> Cache:
-        """Under gevent, a connection works only on the thread that has made it."""
-        cache = copy.copy(self.lease.cache)
-        cache._context, cache._file_token = self.lease.cache._context, self.lease.cache._file_token
-        return cache
-
-    def _renew(self, cache: Cache) -> bool:
-        try:
-            self._caller.run(lambda: self.lease.renew(cache))
-            self.failure = None
-        except _Abandoned:
-            return False
+            _renew(cache, leases)
         except Exception as error:
-            self.failure = error
-        return not self.failure
+            if len(leases) > 1 and not _is_outage(error):  # One lease may have caused it.
+                self._renew(cache, leases[:len(leases) // 2])
+                return self._renew(cache, leases[len(leases) // 2:])
+            failure = error
+        for each in leases:
+            each.failure = failure
 
 
-class _Claim:
-    """Ties a lease to the context that has acquired it, and to later copies of that context."""
+class _Deleter(_Background):
+    """Frees the keys that an outage has kept from their holders, until they must have expired."""
 
-    def __init__(self, lease: _Lease, leases: list[_Lease]) -> None:
-        self.lease, self.leases = lease, leases  # The list identifies the Lock.
+    @staticmethod
+    def of(lease: _Lease) -> _Deleter:
+        deleter: _Deleter = lease.cache._pool().background.setdefault(None, _Deleter())
+        return deleter
 
-    def __del__(self) -> None:
-        self.lease.is_claimed = False
+    def step(self, cache: Cache) -> float:
+        has_failed = False
+        for lease, added_at in self.leases.copy().items():
+            left = added_at + lease.seconds - _now()
+            if left > 0 and not has_failed:
+                try:
+                    lease.delete(cache, left)
+                except Exception as error:
+                    has_failed = _is_outage(error)
+            if left <= 0 or not has_failed:
+                del self.leases[lease]
+        return 0.5
 
 
-# What this thread, greenlet or task has acquired, and the blocks that it is in.
-_claims: contextvars.ContextVar[tuple[_Claim, ...]] = contextvars.ContextVar("claims", default=())
-_blocks: contextvars.ContextVar[tuple[_Block, ...]] = contextvars.ContextVar("blocks", default=())
+class _User:
+    """A thread, greenlet or task. Code that runs in a copy of its context acts on its behalf."""
+
+    def __init__(self, thread: int, task: weakref.ref[Any] | None) -> None:
+        self.thread, self.task = thread, task
+        # A user that has stalled beyond its lease must not act on its successor's.
+        self.leases: weakref.WeakKeyDictionary[_BaseLock, _Lease] = weakref.WeakKeyDictionary()
+        self.blocks: list[_Lease] = []  # Of its blocks, from the outermost. Some may have ended.
+
+    @staticmethod
+    def current() -> _User:
+        asyncio, thread, task = sys.modules.get("asyncio"), threading.get_ident(), None
+        with contextlib.suppress(RuntimeError):  # No event loop runs.
+            if asyncio and asyncio.current_task():
+                task = weakref.ref(asyncio.current_task())
+        outer = _user.get()
+        if outer and (outer.thread, outer.task) == (thread, task):
+            return outer
+        _user.set(user := _User(thread, task))
+        if outer and (outer.thread, outer.task) == (thread, None):
+            user.blocks += outer.blocks  # A block that runs an event loop waits for its tasks.
+        return user
+
+
+_user: contextvars.ContextVar[_User | None] = contextvars.ContextVar("user", default=None)
+
+
+class _Waiter:
+    """One call of `acquire`. It waits behind the other users of its Lock, and then at a node."""
+
+    def __init__(self, lock: _BaseLock, timeout: Seconds | None, blocking: bool) -> None:
+        if isinstance(timeout, bool):  # It is the first argument of threading.Lock.
+            timeout, blocking = None, timeout and blocking
+        if not blocking and timeout is not None:
+            raise ValueError("a call that does not block has no timeout")
+        self.seconds = 0 if not blocking else math.inf if timeout is None else _seconds(timeout)
+        if not self.seconds >= 0:
+            raise ValueError(f"a timeout is at least 0, or None to wait for ever, not {timeout!r}")
+        self.lock, self.cache, self.ends = lock, lock._cache, _now() + self.seconds
+        self.user, self.caller = _User.current(), self.cache._begin_wait()
+        self.queue = lock._queues.setdefault(os.getpid(), [])  # A fork copies no waiters.
+        self.is_first: concurrent.futures.Future[None] = concurrent.futures.Future()
+        self.has_news = threading.Event()  # The previous user has released the lock.
+        self.ticket: str | None = None  # It gives the waiter its place in a node's line.
+        self.is_taken = False  # The cluster has confirmed that another client was first.
+        self._refuse_nesting(lambda lease: not set(lease.cache.nodes).isdisjoint(self.cache.nodes))
+
+    def __enter__(self) -> _Waiter:
+        self.queue.append(self)
+        self._wake_first()
+        return self
+
+    def __exit__(self, *error: object) -> None:
+        self.queue.remove(self)
+        self._wake_first()
+
+    def left(self) -> float:
+        return max(self.ends - _now(), 0)
+
+    def pause(self, wait: Callable[[float], object], seconds: float) -> None:
+        """If gevent has patched `time` but not `threading`, a real wait stops all greenlets."""
+        if inspect.isbuiltin(threading.get_ident) and not inspect.isbuiltin(time.sleep):
+            wait, seconds = time.sleep, 0.002 + 0.0002 * len(self.queue)
+        wait(min(seconds, self.left()))
+
+    def take(self) -> _Lease | None:
+        """Runs once the waiter is the first of its Lock."""
+        while not _BaseLoss(self.lock._latest).is_set():
+            if self.caller.has_left:
+                raise self.cache._closed()
+            if not self.left():
+                return None
+            self.pause(self.has_news.wait, 0.1)
+            self.has_news.clear()
+        try:
+            return self.caller.run(self._compete)
+        except _Abandoned:
+            raise self.cache._closed() from None
+
+    def _wake_first(self) -> None:
+        with contextlib.suppress(IndexError, concurrent.futures.InvalidStateError):
+            self.queue[0].is_first.set_result(None)
+
+    def _refuse_nesting(self, is_same: Callable[[_Lease], bool]) -> None:
+        key = self.lock.key
+        if self.seconds == math.inf and any(
+                each.key == key and each.seconds_left() and each.can_block_end() and is_same(each)
+                for each in self.user.blocks):
+            raise RuntimeError(f"the lock {key} is nested in a block that holds it")
+
+    def _compete(self) -> _Lease | None:
+        index = None  # The cluster's state at this index has refused the waiter.
+        while True:
+            try:
+                if self.seconds and not self._await_turn(index):
+                    return None
+                begun = _Moment.now()
+                response = self._send("PUT", self.lock._value, cas=0, ttl=self.lock.ttl, pin=True)
+            except RequestFailed as error:
+                if self.is_taken and _is_outage(error) and not self.left():
+                    return None
+                if error.code != "session_expired" or not self.left():
+                    raise
+                continue
+            if response.status == 412:
+                index, self.is_taken = response.headers["X-Raft-Index"], True
+            elif lease := self._confirmed(_change_index(self.cache._check(response)), begun):
+                return lease
+            if not self.left():
+                return None
+
+    def _await_turn(self, index: str | None) -> bool:
+        """Returns whether to try the write, which alone decides who gets the lock."""
+        while True:
+            response = self._poll(index) if index else self._send("GET", consistency="stale",
+                                                                  prefer=self._turn())
+            if response and response.status in (200, 404):
+                self.ticket = response.headers.get("X-KV-Turn", self.ticket)
+                if response.status == 404 and "X-KV-Ahead" not in response.headers:
+                    return True
+                if response.status == 200:  # The clients may know the cluster by other addresses.
+                    number = _change_index(response)
+                    self._refuse_nesting(lambda lease: lease.number == number)
+                self.is_taken |= bool(index)
+                if index and not self.left():
+                    return False
+                index = response.headers["X-KV-Applied-Index"]
+            elif not self.left():
+                return not self.is_taken
+            else:  # The node's watches may be used up. The next read reports a lasting failure.
+                index = None
+                time.sleep(min(0.2, self.left()))
+
+    def _poll(self, index: str) -> Response | None:
+        left = self.left()
+        with _under(patience=0), contextlib.suppress(RequestFailed):
+            return self.cache.send("GET", "kv/" + self.lock.key, index=index,
+                                   wait=_duration_text(min(left, _POLL_SECONDS)),
+                                   prefer=self._turn() + "; last" * (left <= _POLL_SECONDS))
+        return None
+
+    def _turn(self) -> str:
+        return f"turn={self.ticket}" if self.ticket else "turn"
+
+    def _send(self, method: str, body: bytes = b"", **parameters: object) -> Response:
+        """Retries through an outage until the waiter's time is up."""
+        least = 0 if self.is_taken else min(self.cache.patience, _FAILOVER_SECONDS)
+        with _under(patience=max(self.left(), least) if self.seconds else self.cache.patience):
+            return self.cache.send(method, "kv/" + self.lock.key, body, **parameters)
+
+    def _confirmed(self, number: int, begun: _Moment) -> _Lease | None:
+        """After a late answer, only a renewal shows that the lock is still ours."""
+        lease = _Lease(self.lock, number, begun)
+        if lease.renewal_due_in() > 0 and not lease.is_suspended():
+            return lease
+        lease.renewed_at = _Moment.now()  # The lease is handed out only if this renewal succeeds.
+        with _under(caller=None), contextlib.suppress(LockLost, RequestFailed):
+            lease.renew()
+            return lease
+        if not lease.is_gone:
+            _Deleter.of(lease).add(lease)
+        return None
 
 
 class _BaseLoss:
@@ -207,15 +459,15 @@ class _BaseLoss:
         self._lease = lease
 
     def is_set(self) -> bool:
-        return not (self._lease and self._lease.seconds_left())
+        return not (self._lease and (self._lease.is_held() or self._lease.seconds_left()))
 
     def __bool__(self) -> bool:
         return self.is_set()
 
     def _pauses(self, timeout: Seconds | None) -> Iterator[float]:
         ends = _now() + (math.inf if timeout is None else _seconds(timeout))
-        while self._lease and (left := min(self._lease.seconds_left(), ends - _now())) > 0:
-            yield min(left, 0.05)
+        while self._lease and not self.is_set() and (left := ends - _now()) > 0:
+            yield min(self._lease.seconds_left(), left, 0.05)
 
 
 class _Loss(_BaseLoss):
@@ -236,9 +488,7 @@ class _AsyncLoss(_BaseLoss):
 
 
 class _BaseLock:
-    """What Lock and AsyncLock share: how a lease is taken, and which caller it belongs to."""
-
-    _last_lease: _Lease
+    """What Lock and AsyncLock share. Their users take turns, so at most one lease is valid."""
 
     def __init__(self, cache: Cache, key: str, ttl: Seconds, value: Value,
                  max_hold: Seconds | None) -> None:
@@ -248,88 +498,63 @@ class _BaseLock:
         if not self._max_hold > 0:
             raise ValueError(f"max_hold must be above zero, not {max_hold!r}")
         self._cache, self.key, self.ttl, self._value = cache, key, ttl, as_bytes(value)
-        self._leases: list[_Lease] = []  # Those that are not released.
-        self._open_blocks: list[_Block] = []
-        self._is_wanted = False  # An `acquire` has found the lock taken through this object.
+        self._queues: dict[int, list[_Waiter]] = {}  # By process id.
+        self._latest: _Lease | None = None
+        self._blocks: list[_Lease] = []  # Of the open blocks, from the oldest.
+
+    def __getstate__(self) -> dict[str, Any]:
+        """A copy does not hold the lock."""
+        return {**vars(self), "_queues": {}, "_latest": None, "_blocks": []}
 
     @property
     def number(self) -> int:
         """The fencing token, which rises with each new holder."""
-        return (self._lease() or self._last_lease).number
+        if not (lease := self._lease()):
+            raise AttributeError(f"the lock {self.key} has no number, since it was never taken")
+        return lease.number
 
     def is_held(self) -> bool:
-        """Reads only the clock. It turns False before any other client can get the lock."""
-        return not _BaseLoss(self._lease()).is_set()
+        """Turns False before another client can get the lock. Only after a sleep does it wait."""
+        return bool((lease := self._lease()) and lease.is_held())
 
-    def _take(self, timeout: Seconds | None) -> _Lease | None:
-        seconds = math.inf if timeout is None else _seconds(timeout)
-        cache, ends, was_taken = self._cache, _now() + seconds, False
-        while True:
-            begun, least = _now(), 0 if was_taken else min(cache.patience, _FAILOVER_SECONDS)
-            try:
-                with _under(patience=max(ends - begun, least) if seconds > 0 else cache.patience):
-                    response = cache.send("PUT", "kv/" + self.key, self._value, cas=0,
-                                          ttl=self.ttl, pin=True)
-            except RequestFailed as error:
-                if was_taken and _is_outage(error) and _now() >= ends:
-                    return None
-                if error.code != "session_expired" or _now() >= ends:
-                    raise
-                continue
-            if response.status == 412:
-                was_taken, self._is_wanted = True, bool(self._leases)
-            elif lease := self._confirmed(_change_index(cache._check(response)), begun):
-                return lease
-            if (left := ends - _now()) <= 0:
-                return None
-            if response.status == 412:
-                cache._await_release(self.key, response, min(2, left))
+    def _grant(self, user: _User, lease: _Lease | None) -> bool:
+        if lease:
+            user.leases[self] = self._latest = lease
+        return bool(lease)
 
-    def _confirmed(self, number: int, begun: float) -> _Lease | None:
-        """After a late answer, only a renewal shows that the lock is still ours."""
-        lease = _Lease(self, number, begun)
-        if lease.renewal_due_in() > 0:
-            return lease
-        lease.renewed_at = _now()  # The lease is handed out only if this renewal succeeds.
-        with _under(caller=None), contextlib.suppress(LockLost, RequestFailed):
-            lease.renew()
-            return lease
-        return None
-
-    def _claim(self, lease: _Lease | None) -> bool:
-        if not lease:
-            return False
-        lease.thread, self._last_lease, leases = threading.get_native_id(), lease, self._leases
-        # A thread may have inherited the context of another, whose acquisition is not its own.
-        earlier = self._own_lease()
-        if earlier and earlier in leases and (earlier.thread == lease.thread
-                                              or earlier.pid != lease.pid):
-            leases.remove(earlier)
-        leases.append(lease)
-        kept = (own for own in _claims.get()
-                if own.leases is not leases and not own.lease.is_released)
-        _claims.set((*kept, _Claim(lease, leases)))
-        return True
-
-    def _enter(self) -> None:
-        block = _Block(self, self._held_lease())
-        self._open_blocks.append(block)
-        _blocks.set((*(each for each in _blocks.get() if each in each.lock._open_blocks), block))
+    def _enter(self, can_run: Callable[[], bool] = lambda: True) -> None:
+        """A block may end on any thread, so it can end for as long as the Lock is reachable."""
+        lease, user, lock = self._held_lease(), _User.current(), weakref.ref(self)
+        _Renewer.of(lease).add(lease)
+        user.blocks = [*(each for each in user.blocks if each.can_block_end()), lease]
+        self._blocks.append(lease)
+        lease.can_block_end = lambda: lock() is not None and can_run()
 
     def _exit(self, is_raising: bool) -> Callable[[], None]:
-        """A block may end in another context, as an ExitStack or a test's fixture can make it."""
-        blocks = [each for each in _blocks.get() if each in self._open_blocks]
-        block = blocks[-1] if blocks else self._open_blocks[0]
-        self._open_blocks.remove(block)
-        _blocks.set(tuple(each for each in _blocks.get() if each is not block))
-        return block.end(is_raising)
+        """Stops the renewals at once. The result does the rest, which may wait."""
+        user = _user.get()
+        own = [each for each in user.blocks if each in self._blocks] if user else []
+        lease = own[-1] if own else self._blocks[0]
+        self._blocks.remove(lease)
+        lease.can_block_end = lambda: False
+        is_silent = is_raising or lease.is_released or lease.pid != os.getpid()
+        was_suspended, free = lease.is_suspended(), self._end(lease, self._cache._attempt_timeout)
 
-    def _end(self, lease: _Lease | None) -> Callable[[], bool]:
-        if not lease:
-            return lambda: False
-        with contextlib.suppress(ValueError):
-            self._leases.remove(lease)
-        return lease.end()
+        def finish() -> None:
+            try:
+                was_held = free()
+            except CacheError:
+                was_held = not was_suspended
+            if not (was_held or is_silent):
+                raise lease.lost() from lease.failure
+
+        return finish
+
+    def _end(self, lease: _Lease | None, patience: float = math.inf) -> Callable[[], bool]:
+        free = lease.end(patience) if lease else lambda: False
+        for first in self._queues.get(os.getpid(), [])[:1]:
+            first.has_news.set()
+        return free
 
     def _held_lease(self) -> _Lease:
         if not (lease := self._lease()):
@@ -337,21 +562,14 @@ class _BaseLock:
         return lease
 
     def _lease(self) -> _Lease | None:
-        leases = list(self._leases)
-        is_certain = len(leases) == 1 and not leases[0].is_in_doubt
-        return self._own_lease() or (leases[0] if is_certain else None)
-
-    def _own_lease(self) -> _Lease | None:
-        return next((own.lease for own in _claims.get()
-                     if own.leases is self._leases and not own.lease.is_released), None)
+        """A caller without a lease of its own may be a helper of the oldest open block."""
+        own = user.leases.get(self) if (user := _user.get()) else None
+        return next((each for each in (own, *self._blocks)
+                     if each and not each.is_released and each.pid == os.getpid()), self._latest)
 
 
 class Lock(_BaseLock):
-    """Exclusive, but not fair. It renews itself in a `with` block, but not after a bare `acquire`.
-
-    Threads may share a Lock, and each acts on its own acquisition. A thread without one acts for
-    the holder, provided that only one acquisition is unreleased.
-    """
+    """It renews itself in a `with` block, but not after a bare `acquire`. Threads may share it."""
 
     def __init__(self, cache: Cache, name: str, ttl: Seconds = 30, *, prefix: str = "",
                  value: Value = b"", max_hold: Seconds | None = None) -> None:
@@ -374,13 +592,18 @@ class Lock(_BaseLock):
         """An event with `is_set` and `wait`, which is set once the lock is lost or released."""
         return _Loss(self._lease())
 
-    def acquire(self, timeout: Seconds | None = None) -> bool:
+    def acquire(self, timeout: Seconds | None = None, *, blocking: bool = True) -> bool:
         """Returns False if the lock is still taken after `timeout` seconds. 0 tries once."""
-        return self._claim(self._take(timeout))
+        with _Waiter(self, timeout, blocking) as waiter:
+            while not waiter.is_first.done():
+                if not waiter.left():
+                    return False
+                waiter.pause(functools.partial(concurrent.futures.wait, [waiter.is_first]), 60)
+            return self._grant(waiter.user, waiter.take())
 
     def release(self) -> bool:
         """Returns whether the caller held the lock until now."""
-        return self._end(self._lease() or self._unclaimed_lease())()
+        return self._end(self._lease())()
 
     def renew(self) -> None:
         """Lets the lock last for another `ttl`, or raises LockLost."""
@@ -394,34 +617,9 @@ class Lock(_BaseLock):
         """Renews the lock and writes in one transaction, or raises LockLost and writes nothing."""
         self._held_lease().renew_with(_put(key, value, ttl))
 
-    def _unclaimed_lease(self) -> _Lease | None:
-        """Returns the latest lease, if all were acquired in the way of asyncio.to_thread.
-
-        Their contexts are gone while the pool's thread lives on, so no holder could release them.
-        """
-        leases, threads = list(self._leases), {each.native_id for each in threading.enumerate()}
-        threads -= {threading.main_thread().native_id, os.getpid()}  # It runs tasks and greenlets.
-        if (not leases or leases[-1].thread not in threads
-                or any(lease.is_claimed for lease in leases[:-1])):
-            return None
-        deadline = time.monotonic() + 1  # A pool drops the context just after it has answered.
-        while leases[-1].is_claimed and time.monotonic() < deadline:
-            time.sleep(0.001)
-        if leases[-1].is_claimed:
-            return None
-        unreleased = [lease for lease in leases if not lease.is_in_doubt]
-        # The caller may be the holder whose lock has expired. It would then free its successor's
-        # lock, and so would each later holder. So if others want the lock, it stays taken until the
-        # next release or until it expires.
-        if self._is_wanted and len(unreleased) > 1:
-            leases[-1].is_in_doubt = True
-            self._end(unreleased[0])
-            return None
-        return leases[-1]
-
 
 class AsyncLock(_BaseLock):
-    """A Lock for asyncio. Tasks may share it as threads share a Lock."""
+    """A Lock for asyncio. Tasks may share it."""
 
     def __init__(self, cache: AsyncCache, name: str, ttl: Seconds = 30, *, prefix: str = "",
                  value: Value = b"", max_hold: Seconds | None = None) -> None:
@@ -431,8 +629,18 @@ class AsyncLock(_BaseLock):
         self.cache = cache
 
     async def __aenter__(self) -> AsyncLock:
+        import asyncio
         await self.acquire()
-        self._enter()
+        task, thread = weakref.ref(asyncio.current_task()), threading.current_thread()
+
+        def can_run() -> bool:
+            """A task that has finished has left the end of its block to another one."""
+            if not (own := task()) or own.done():
+                return True
+            return own.get_loop().is_running() or (thread.is_alive()
+                                                   and not own.get_loop().is_closed())
+
+        self._enter(can_run)
         return self
 
     async def __aexit__(self, kind: object, *error: object) -> None:
@@ -442,14 +650,19 @@ class AsyncLock(_BaseLock):
     def lost(self) -> _AsyncLoss:
         return _AsyncLoss(self._lease())
 
-    async def acquire(self, timeout: Seconds | None = None) -> bool:
-        caller = _Caller()
-        taking = _in_own_thread(lambda: caller.run(lambda: self._take(timeout)))
-        try:
-            return self._claim(await _result_of(taking, caller))
-        except BaseException:
-            taking.add_done_callback(_free_unwanted)
-            raise
+    async def acquire(self, timeout: Seconds | None = None, *, blocking: bool = True) -> bool:
+        import asyncio
+        with _Waiter(self, timeout, blocking) as waiter:
+            while not waiter.is_first.done():
+                if not (left := waiter.left()):
+                    return False
+                await asyncio.wait([asyncio.wrap_future(waiter.is_first)], timeout=min(left, 86400))
+            taking = _in_own_thread(waiter.take)
+            try:
+                return self._grant(waiter.user, await _result_of(taking, waiter.caller))
+            except BaseException:
+                taking.add_done_callback(_free_unwanted)
+                raise
 
     async def release(self) -> bool:
         return await _result_of(_in_own_thread(self._end(self._lease())))

@@ -1,25 +1,39 @@
 """A rate limit and a near cache on the client in cache.py. It also exports the lock of lock.py."""
 from __future__ import annotations
 
+import functools
 import http.client
 import logging
+import math
 import os
 import threading
 import time
 import weakref
-from typing import TYPE_CHECKING, Any, Awaitable, Sequence, overload
+from dataclasses import dataclass
+from typing import TYPE_CHECKING, Any, Awaitable, Callable, Sequence, cast, overload
 
 # A copy of this file finds the others on the search path, also from within a package.
 if TYPE_CHECKING or __package__ == "kvserver_client":
-    from .cache import (AsyncCache, Cache, CacheError, Key, Seconds, _failure, _key_text, _seconds,
-                        _Stream)
+    from .cache import (AsyncCache, Cache, CacheError, Key, Seconds, _duration_text, _failure,
+                        _key_text, _seconds, _Stream)
     from .lock import AsyncLock, Lock, LockLost
 else:
-    from cache import (AsyncCache, Cache, CacheError, Key, Seconds, _failure, _key_text, _seconds,
-                       _Stream)
+    from cache import (AsyncCache, Cache, CacheError, Key, Seconds, _duration_text, _failure,
+                       _key_text, _seconds, _Stream)
     from lock import AsyncLock, Lock, LockLost
 
-__all__ = ["AsyncLock", "Lock", "LockLost", "NearCache", "is_allowed"]
+__all__ = ["AsyncLock", "Lock", "LockLost", "NearCache", "Quota", "count_request", "is_allowed"]
+
+
+@dataclass(frozen=True)
+class Quota:
+    """What a rate limit says about one request. It is true if the request is allowed."""
+    is_allowed: bool
+    remaining: int  # The requests that the window still allows.
+    reset_after: float  # The seconds until the window ends, rounded up.
+
+    def __bool__(self) -> bool:
+        return self.is_allowed
 
 
 @overload
@@ -34,15 +48,52 @@ def is_allowed(cache: AsyncCache, user: str, limit: int = ..., seconds: Seconds 
 
 def is_allowed(cache: Cache | AsyncCache, user: str, limit: int = 100, seconds: Seconds = 60, *,
                prefix: str = "", pin: bool = True) -> bool | Awaitable[bool]:
-    """Counts a request of the user in the key `prefix` + rate/USER. Await it with an AsyncCache."""
-    key = prefix + "rate/" + user
-
-    async def awaited(cache: AsyncCache) -> bool:
-        return await cache.incr(key, ttl=seconds, pin=pin) <= limit
-
+    """Counts a request as `count_request` does. Await it with an AsyncCache."""
+    count = _counting(user, limit, seconds, prefix, pin)
     if isinstance(cache, AsyncCache):
-        return awaited(cache)
-    return cache.incr(key, ttl=seconds, pin=pin) <= limit
+        client = cache.cache
+        return cache._run(lambda: count(client).is_allowed)
+    return count(cache).is_allowed
+
+
+@overload
+def count_request(cache: Cache, user: str, limit: int = ..., seconds: Seconds = ..., *,
+                  prefix: str = ..., pin: bool = ...) -> Quota: ...
+
+
+@overload
+def count_request(cache: AsyncCache, user: str, limit: int = ..., seconds: Seconds = ..., *,
+                  prefix: str = ..., pin: bool = ...) -> Awaitable[Quota]: ...
+
+
+def count_request(cache: Cache | AsyncCache, user: str, limit: int = 100, seconds: Seconds = 60, *,
+                  prefix: str = "", pin: bool = True) -> Quota | Awaitable[Quota]:
+    """Counts a request in `prefix` + rate/USER/WINDOW/LIMIT. Await it with an AsyncCache."""
+    count = _counting(user, limit, seconds, prefix, pin)
+    if isinstance(cache, AsyncCache):
+        return cache._run(functools.partial(count, cache.cache))
+    return count(cache)
+
+
+def _counting(user: str, limit: float, seconds: Seconds, prefix: str,
+              pin: bool) -> Callable[[Cache], Quota]:
+    """Checks the arguments, and returns the function that counts."""
+    window = 0 if seconds is None else _seconds(seconds)
+    if not 0 < window < math.inf:
+        raise ValueError(f"a rate limit's window must be finite and above zero, not {seconds!r}")
+    if not limit >= 0:
+        raise ValueError(f"a limit is at least 0, not {limit!r}")
+    limit = limit if limit == math.inf else math.floor(limit)
+    key = prefix + "rate/" + user + f"/{_duration_text(window)}/{limit}"
+
+    def count(cache: Cache) -> Quota:
+        response = cache._check(cache.send("POST", "kv/" + key, op="incr", ttl=seconds, pin=pin))
+        used, left = int(response.value), float(response.headers.get("X-KV-TTL", "inf"))
+        if left > math.ceil(window):  # Another writer has made the counter, so `incr` set no ttl.
+            cache.touch(key, seconds, pin=pin)
+        return Quota(used <= limit, cast(int, max(limit - used, 0)), min(left, window))
+
+    return count
 
 
 class NearCache:

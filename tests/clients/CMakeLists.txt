@@ -17,6 +17,8 @@ raft_register(clients.properties
   COMMAND ${python} -B ${CMAKE_CURRENT_SOURCE_DIR}/properties.py $<TARGET_FILE:kvserver>)
 raft_register(clients.locks
   COMMAND ${python} -B ${CMAKE_CURRENT_SOURCE_DIR}/locks.py $<TARGET_FILE:kvserver>)
+raft_register(clients.lock_cases
+  COMMAND ${python} -B ${CMAKE_CURRENT_SOURCE_DIR}/lock_cases.py $<TARGET_FILE:kvserver>)
 raft_register(clients.leases
   COMMAND ${python} -B ${CMAKE_CURRENT_SOURCE_DIR}/leases.py $<TARGET_FILE:kvserver>)
 raft_register(clients.leaving

@@ -110,8 +110,10 @@ def answer(cache: Cache, call: str, *words: Any) -> list[object]:
         return []
     if call == "allowed":
         pin = {} if words[4] is None else {"pin": bool(words[4])}
-        return [int(is_allowed(cache, words[1].decode(), *words[2:4], prefix=words[0].decode(),
-                               **pin))]
+        is_async = isinstance(cache, Awaiting)
+        allowed = is_allowed(cache.client if is_async else cache, words[1].decode(), *words[2:4],
+                             prefix=words[0].decode(), **pin)
+        return [int(cache.wait(allowed) if is_async else allowed)]
     if call == "incr":
         return [cache.incr(*words)]
     if call == "fill":

@@ -3,8 +3,6 @@
 import argparse
 import array
 import asyncio
-import contextlib
-import contextvars
 import copy
 import http.client
 import io
@@ -160,7 +158,7 @@ def recipes_work_with_a_token_for_one_prefix(node: Node) -> None:
         with Lock(cache, "report", PATIENCE, prefix="shop/") as lock:
             lock.set("shop/report", "made")
             same([entry.key for entry in cache.list("shop/")],
-                 ["shop/lock/report", "shop/rate/ann", "shop/report"])
+                 ["shop/lock/report", "shop/rate/ann/600s/1", "shop/report"])
         same(raised(RequestFailed, Lock(cache, "report").__enter__).status, 403)
         same(raised(RequestFailed, is_allowed, cache, "ann").status, 403)
         with NearCache("shop/", guarded.http, age=3600, patience=PATIENCE, token=SHOP) as near:
@@ -246,98 +244,6 @@ def a_lock_can_be_tried_renewed_and_lost(node: Node) -> None:
     same([lock.release(), rival.is_lost(), rival.release()], [False, False, True])
 
 
-def threads_share_a_lock_or_hand_it_over(node: Node) -> None:
-    cache = Cache(node.http, patience=PATIENCE)
-    lock = Lock(cache, "shared", 3600)
-    with ThreadPoolExecutor(1) as other:
-        with raises(LockLost), lock:
-            number = lock.number
-            other.submit(lock.set, b"shared/\xff", b"\xfe").result()
-            cache.delete("lock/shared")  # It expires.
-            other.submit(lock.acquire).result()
-            same(lock.number, number)
-            raised(LockLost, lock.set, b"shared/\xff", "by the former holder")
-        same([cache.get(b"shared/\xff"), other.submit(lock.release).result()], [b"\xfe", True])
-
-
-def a_helper_never_acts_on_the_lock_of_a_later_holder(node: Node) -> None:
-    """The holders' threads either live on, or end after they have acquired the lock."""
-    def in_new_thread(call, *arguments):
-        with ThreadPoolExecutor(1) as thread:
-            return thread.submit(call, *arguments).result()
-
-    def in_new_greenlet(call):
-        return contextvars.Context().run(call)
-
-    cache = Cache(node.http, patience=PATIENCE)
-    with ThreadPoolExecutor(1) as a, ThreadPoolExecutor(1) as b:
-        for name, first, second in [
-                ("ended", in_new_thread, in_new_thread),
-                ("greenlets", in_new_greenlet, in_new_greenlet),
-                ("living", lambda call: a.submit(call).result(),
-                 lambda call: b.submit(call).result())]:
-            lock = Lock(cache, name, 3600)
-            first(lock.acquire)
-            lock.set("helped", "for the first")
-            cache.delete(lock.key)  # It expires.
-            second(lock.acquire)
-            raised(LockLost, lock.set, "helped", "for either")
-            raised(LockLost, lock.renew)
-            same([lock.release(), cache.get(lock.key)], [False, b""])
-        same([a.submit(lock.release).result(), cache.get("helped")], [False, b"for the first"])
-        lock.set("helped", "for the second")
-        same([lock.release(), cache.get(lock.key)], [True, None])
-
-
-def an_inherited_context_does_not_unfence_a_former_holder(node: Node) -> None:
-    cache = Cache(node.http, patience=PATIENCE)
-    with ThreadPoolExecutor(1) as other:
-        for name, start in [("thread", lambda *call: other.submit(*call).result()),
-                            ("task", lambda call, *arguments: call(*arguments))]:
-            with raises(LockLost), Lock(cache, name, 3600) as lock:
-                cache.delete(lock.key)  # It expires.
-                context = contextvars.copy_context()
-                start(context.run, lock.acquire)
-                raised(LockLost, lock.set, "fenced", "by the former holder")
-                if name == "thread":
-                    raised(LockLost, contextvars.Context().run, lock.set, "fenced", "by its helper")
-            same(start(context.run, lock.release), True)
-
-
-def a_lock_releases_after_an_abandoned_acquisition(node: Node) -> None:
-    async def jobs() -> None:
-        with Lock(cache, "job", 3600), contextlib.suppress(asyncio.TimeoutError):
-            await asyncio.wait_for(asyncio.to_thread(lock.acquire), 0.05)
-        expect(eventually(lambda: hasattr(lock, "number")), "the task's thread gets no lock")
-        cache.delete(lock.key)  # It expires.
-        for _ in range(20):
-            same(await asyncio.to_thread(lock.acquire, 0), True)
-            raised(LockLost, lock.set, "job", "perhaps for the expired holder")
-            same([await asyncio.to_thread(lock.release), cache.get(lock.key)], [True, None])
-
-    cache = Cache(node.http, patience=PATIENCE)
-    lock = Lock(cache, "job", 3600)
-    asyncio.run(jobs())
-
-
-def a_late_task_does_not_free_a_lock_that_others_want(node: Node) -> None:
-    async def jobs() -> None:
-        for is_abandoned in (False, True):
-            await asyncio.to_thread(lock.acquire)
-            cache.delete(lock.key)  # It expires.
-            same([await asyncio.to_thread(lock.acquire, 0) for _ in range(2)], [True, False])
-            same([await asyncio.to_thread(lock.release), cache.get(lock.key)], [False, b""])
-            raised(LockLost, lock.set, "late", "perhaps for the expired holder")
-            if is_abandoned:
-                cache.delete(lock.key)  # No second release comes, so it expires once.
-                same([await asyncio.to_thread(lock.acquire, 0) for _ in range(2)], [True, False])
-            same([await asyncio.to_thread(lock.release), cache.get(lock.key)], [True, None])
-
-    cache = Cache(node.http, patience=PATIENCE)
-    lock = Lock(cache, "late", 3600)
-    asyncio.run(jobs())
-
-
 def a_relative_token_file_outlasts_a_chdir(node: Node) -> None:
     def token_after_chdir():
         os.chdir(node.folder)
@@ -392,12 +298,12 @@ def a_ttl_of_zero_is_refused_in_each_call(node: Node) -> None:
                  lambda ttl: cache.compare_and_swap("zero/new", "2", 0, ttl),
                  lambda ttl: cache.fill_once("zero", bytes, ttl),
                  lambda ttl: asyncio.run(AsyncCache(node.http).fill_once("zero", bytes, ttl)),
-                 lambda ttl: cache.batch([{"op": "touch", "key": "zero", "ttl": ttl}]),
-                 lambda ttl: is_allowed(cache, "zero", 1, ttl)]
+                 lambda ttl: cache.batch([{"op": "touch", "key": "zero", "ttl": ttl}])]
         for ttl in (0, 0.0, -1, False, "0", "0s", "0h0m", timedelta(0), math.nan):
             for call in calls:
                 expect("math.inf" in str(raised(ValueError, call, ttl)), "it names no way out")
             raised(ValueError, Lock, cache, "zero", ttl)
+            raised(ValueError, is_allowed, cache, "zero", 1, ttl)
     raised(ValueError, cache.fill_once, "zero/new", bytes, "keep")
     same([cache.get("zero"), cache.ttl("zero") <= 3600, cache.get("zero/new")], [b"1", True, None])
     cache.batch([{"op": "put", "key": "zero", "value": "", "ttl": math.inf}])
@@ -645,11 +551,6 @@ CASES = [
     a_near_cache_reads_side_by_side,
     the_manual_serves_the_old_value_while_one_caller_recomputes,
     a_lock_can_be_tried_renewed_and_lost,
-    threads_share_a_lock_or_hand_it_over,
-    a_helper_never_acts_on_the_lock_of_a_later_holder,
-    an_inherited_context_does_not_unfence_a_former_holder,
-    a_lock_releases_after_an_abandoned_acquisition,
-    a_late_task_does_not_free_a_lock_that_others_want,
     a_relative_token_file_outlasts_a_chdir,
     the_waiters_of_an_asynchronous_fill_share_a_result,
     durations_may_be_timedeltas,

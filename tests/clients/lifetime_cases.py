@@ -45,7 +45,20 @@ def filling_pins_its_lock_and_not_its_value(client: Client) -> None:
 def a_rate_limit_is_pinned_unless_it_declines(client: Client) -> None:
     for user, seconds, pin in [(b"ann", 3600, None), (b"bob", 60, None), (b"eve", 60, 0)]:
         same([client("allowed", b"", user, 2, seconds, pin) for _ in range(3)], [[1], [1], [0]])
-        same((user, is_pinned(client, client.prefix + b"rate/" + user)), (user, pin is None))
+        key = client.prefix + b"rate/%s/%ds/2" % (user, seconds)
+        same((user, is_pinned(client, key)), (user, pin is None))
+
+
+@needs("allowed")
+def each_rate_limit_counts_for_itself_and_ends(client: Client) -> None:
+    limits = [(1, 3600), (2, 3600), (1, 7200)]
+    same([[client("allowed", b"", b"ann", *limit, None)[0] for limit in limits] for _ in range(3)],
+         [[1, 1, 1], [0, 1, 0], [0, 0, 0]])
+    for ttl in ("forever", 86400):  # An operator resets the count, perhaps with a default ttl.
+        client("set", b"rate/ann/3600s/1", b"0", ttl)
+        same([client("allowed", b"", b"ann", 1, 3600, None) for _ in range(2)], [[1], [0]])
+        same([0 < client.ttl(b"rate/ann/3600s/1") <= 3600,
+              is_pinned(client, client.prefix + b"rate/ann/3600s/1")], [True, True])
 
 
 @needs("forever")
@@ -61,4 +74,5 @@ def zero_is_no_time_to_live(client: Client) -> None:
 CASES: list[Case] = [
     a_write_may_pin_its_key,
     a_write_may_keep_the_deadline_and_the_pin, filling_pins_its_lock_and_not_its_value,
-    a_rate_limit_is_pinned_unless_it_declines, zero_is_no_time_to_live]
+    a_rate_limit_is_pinned_unless_it_declines, each_rate_limit_counts_for_itself_and_ends,
+    zero_is_no_time_to_live]

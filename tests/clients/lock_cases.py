@@ -23,7 +23,8 @@ from rig.process import scratch
 
 TTL = 3600
 NOTICE = 1.5  # Seconds in which a lock notices that a clock has moved.
-LACKS = {}  # For each form, the calls and traits that its language cannot have.
+# A block in C++ is a function call, which always ends, and `acquire(true)` does not compile.
+LACKS = {"cpp": {"abandon", "true"}}
 
 
 class Trial:

@@ -1,13 +1,17 @@
 #!/usr/bin/env python3
-"""locks.py KVSERVER [CASE...]: checks that Python's Lock and AsyncLock are leases."""
+"""locks.py KVSERVER [CASE...]: what lock_cases.py cannot check of Python's Lock and AsyncLock."""
 import asyncio
 import contextlib
+import contextvars
+import gc
 import math
 import os
 import pathlib
+import pickle
 import sys
 import threading
 import time
+import weakref
 from concurrent.futures import ThreadPoolExecutor
 from unittest import mock
 
@@ -22,7 +26,7 @@ sys.path.insert(0, str(CLIENTS))
 
 from cache import AsyncCache, Cache, RequestFailed  # noqa: E402
 from lock import AsyncLock, Lock, LockLost  # noqa: E402
-from recipes import is_allowed  # noqa: E402
+from recipes import Quota, count_request, is_allowed  # noqa: E402
 
 BRIEF = 6  # Seconds. A busy machine can still renew a lock with this ttl.
 
@@ -43,6 +47,26 @@ def hang(exchange):
     exchange.rfile.read()
 
 
+def hang_after_the_acquisition(exchange):
+    is_acquiring = exchange.command == "PUT" or "Prefer" in exchange.headers
+    exchange.relay() if is_acquiring else hang(exchange)
+
+
+def past_the_line(serve):
+    """Relays a waiter's reads, and lets `serve` answer the other requests."""
+    return lambda exchange: exchange.relay() if "Prefer" in exchange.headers else serve(exchange)
+
+
+def expire(lock):
+    patient(*lock.cache.nodes).delete(lock.key)
+    same(lock.is_lost(), True)
+
+
+def in_new_thread(call, *arguments):
+    with ThreadPoolExecutor(1) as thread:
+        return thread.submit(call, *arguments).result()
+
+
 def renewers():
     return [each for each in threading.enumerate() if each.name == "kvserver-lock"]
 
@@ -57,7 +81,8 @@ def a_block_renews_its_lock_and_a_bare_acquire_does_not(node):
                 same([block.is_lost(), await task.is_lost()], [False, False])
                 events = [block.lost, task.lost]
                 same([events[0].wait(0.01), await events[1].wait(0.01)], [False, False])
-        same([events[0].wait(), await events[1].wait(), renewers()], [True, True, []])
+        same([events[0].wait(), await events[1].wait()], [True, True])
+        expect(eventually(lambda: not renewers()), "a thread outlasts its locks")
 
     cache = patient(node.http)
     bare = Lock(cache, "bare", BRIEF)
@@ -76,8 +101,8 @@ def the_check_reads_only_the_clock_and_a_loss_is_final(node):
         skip(-32_400)
         raised(LockLost, lock.renew)
         raised(LockLost, lock.set, "clock", "late")
-        same([lock.is_held(), lock.is_lost(), lock.release()], [False, True, False])
-        same(len(front.requests), 1)
+        same([lock.is_held(), lock.is_lost()], [False, True])
+        same([[each.command for each in front.requests], lock.release()], [["GET", "PUT"], False])
 
 
 def the_deadline_counts_from_the_first_attempt(node):
@@ -88,7 +113,8 @@ def the_deadline_counts_from_the_first_attempt(node):
 
     for name, before, after in [("taken", [], []), ("renewed", [Exchange.relay], [Lock.renew])]:
         steps = [*before, lose_the_answer, Exchange.relay]
-        with Front(node, lambda each: steps.pop(0)(each)) as front, suspensions() as skip:
+        with Front(node, past_the_line(lambda each: steps.pop(0)(each))) as front, \
+                suspensions() as skip:
             lock = Lock(patient(front.url), name, 36_000)
             for call in (Lock.acquire, *after):
                 call(lock)
@@ -120,7 +146,7 @@ def a_late_answer_grants_the_lock_only_if_it_is_still_ours(node):
 def no_call_waits_beyond_the_deadline(node):
     """Without the deadline, each call would wait for minutes, and then raise RequestFailed."""
     def cut_off(call):
-        with Front(node, lambda each: each.relay() if each.command == "PUT" else hang(each)) as cut:
+        with Front(node, hang_after_the_acquisition) as cut:
             lock = Lock(patient(cut.url), f"cut/{calls.index(call)}", BRIEF)
             lock.acquire()
             result = call(lock)
@@ -161,7 +187,7 @@ def a_block_reports_a_loss_unless_it_has_more_to_say(node):
     raised(ZeroDivisionError, block, lambda lock: cache.delete(lock.key) or 1 / 0)
     with ThreadPoolExecutor(1) as other:
         block(release_for_another_thread)
-    same([cache.get("lock/ended"), renewers()], [b"", []])
+    same(cache.get("lock/ended"), b"")
 
 
 def a_hung_block_loses_its_lock_after_the_longest_hold(node):
@@ -179,7 +205,7 @@ def a_hung_block_loses_its_lock_after_the_longest_hold(node):
 
 def a_block_outlasts_a_hung_node(node):
     """With these settings, only the lock's deadline shortens an attempt."""
-    with Front(node, lambda each: each.relay() if each.command == "PUT" else hang(each)) as first, \
+    with Front(node, hang_after_the_acquisition) as first, \
             Lock(Cache(first.url, node.http, patience=0, timeout=PATIENCE), "moved", BRIEF) as lock:
         same(lock.lost.wait(BRIEF), False)
 
@@ -189,11 +215,11 @@ def acquire_waits_through_an_outage_until_its_timeout(node):
         exchange.relay() if len(front.requests) > failures else exchange.bad_gateway()
 
     for failures in (5, math.inf):
-        with Front(node, serve) as front:
+        with Front(node, past_the_line(serve)) as front:
             lock = Lock(Cache(front.url, patience=0, timeout=PATIENCE), f"outage/{failures}")
             if failures == 5:
                 same(lock.acquire(), True)
-                same(len({each.headers["Idempotency-Key"] for each in front.requests}), 1)
+                same(len({each.headers["Idempotency-Key"] for each in front.requests[1:]}), 1)
             else:
                 same([raised(RequestFailed, lock.acquire, t).status for t in (0, 0.3)], [502] * 2)
 
@@ -340,12 +366,181 @@ def a_cancelled_task_leaves_no_lock_behind(node):
             await lock.lost.wait()
 
     has_arrived, is_cancelled, has_entered = (threading.Event() for _ in range(3))
-    with Front(node, answer_after_the_cancellation) as front, \
+    with Front(node, past_the_line(answer_after_the_cancellation)) as front, \
             patient(node.http).watch("lock/cancelled") as events:
         lock = AsyncLock(patient(front.url, kind=AsyncCache), "cancelled", 120)
         for work, moment in ((lock.acquire, has_arrived), (hold, has_entered)):
             asyncio.run(cancel(work(), moment))
             same([next(events).type for _ in range(2)], ["put", "delete"])
+
+
+def a_former_holder_of_a_shared_lock_never_acts_for_its_successor(node):
+    cache = patient(node.http)
+    with ThreadPoolExecutor(1) as a, ThreadPoolExecutor(1) as b:
+        threads = [lambda *call, pool=pool: pool.submit(*call).result() for pool in (a, b)]
+        greenlets = [contextvars.Context().run for _ in range(2)]
+        for first, second in (threads, greenlets):
+            lock = Lock(cache, "shared", 3600)
+            first(lock.acquire)
+            number = first(lambda: lock.number)
+            in_new_thread(lock.set, b"shared/\xff", b"\xfe")
+            expire(lock)
+            second(lock.acquire)
+            raised(LockLost, first, lock.set, b"shared/\xff", "by the former holder")
+            raised(LockLost, first, lock.renew)
+            same([first(lambda: lock.number), first(lock.release), cache.get(lock.key),
+                  cache.get(b"shared/\xff"), second(lock.release)],
+                 [number, False, b"", b"\xfe", True])
+
+
+def the_helpers_of_a_stalled_block_never_act_for_its_successor(node):
+    def block():
+        with lock:
+            expire(lock)
+            in_new_thread(successor.run, lock.acquire)
+            for helper in (lambda call, *words: call(*words), contextvars.copy_context().run,
+                           in_new_thread):
+                raised(LockLost, helper, lock.set, "fenced", "by the former holder")
+
+    lock, successor = Lock(patient(node.http), "fenced", 3600), contextvars.copy_context()
+    raised(LockLost, block)
+    same([lock.cache.get("fenced"), in_new_thread(lock.release)], [None, True])
+
+
+def a_lock_that_another_task_acquires_stays_usable_after_a_loss(node):
+    async def use():
+        for _ in range(3):
+            same([await asyncio.create_task(task.acquire()), task.is_held()], [True, True])
+            await task.cache.delete(task.key)
+            same(await task.is_lost(), True)
+            same([await asyncio.to_thread(lock.acquire), lock.is_held()], [True, True])
+            expire(lock)
+        same([await asyncio.create_task(task.acquire()), await task.release()], [True, True])
+        for _ in range(20):
+            same([await asyncio.to_thread(each) for each in (lock.acquire, lock.release)],
+                 [True, True])
+
+    lock = Lock(patient(node.http), "again", 3600)
+    task = AsyncLock(patient(node.http, kind=AsyncCache), "again/task", 3600)
+    asyncio.run(use())
+
+
+def a_dropped_lock_keeps_no_memory_and_a_copy_holds_nothing(node):
+    lock = Lock(patient(node.http), "dropped", 3600)
+    lock.acquire()
+    same(pickle.loads(pickle.dumps(lock)).is_held(), False)
+    lease = weakref.ref(lock._lease())
+    del lock
+    same(lease(), None)
+
+
+def a_block_may_end_on_another_thread(node):
+    with suspensions() as skip, contextlib.ExitStack() as stack:
+        cache = patient(node.http)
+        in_new_thread(lambda: stack.enter_context(Lock(cache, "passed", 3600)) and None)
+        gc.collect()
+        cache.touch("lock/passed", 1800)
+        skip(1800)
+        expect(eventually(lambda: cache.ttl("lock/passed") > 1800), "the lock is not renewed")
+    same(cache.get("lock/passed"), None)
+
+
+def only_a_wait_that_can_never_end_counts_as_nested(node):
+    async def inner():
+        async with AsyncLock(client, "nested"):
+            return "entered"
+
+    async def outer():
+        async with AsyncLock(client, "nested"):
+            task = asyncio.ensure_future(inner())
+            await asyncio.sleep(0)
+        return await task
+
+    client = patient(node.http, kind=AsyncCache)
+    same(asyncio.run(outer()), "entered")
+    with Front(node) as alias, ThreadPoolExecutor(1) as other:
+        with Lock(client.cache, "nested") as lock:
+            for call in (lambda: asyncio.run(inner()), Lock(patient(alias.url), "nested").acquire):
+                expect("lock/nested is nested" in str(raised(RuntimeError, call)), "no name")
+            waiting = other.submit(contextvars.copy_context().run, lock.acquire)
+        same([waiting.result(), lock.release()], [True, True])
+
+
+def the_arguments_of_threadings_lock_are_understood_or_refused(node):
+    lock, rival = (Lock(patient(node.http), "arguments") for _ in range(2))
+    same([lock.acquire(True), rival.acquire(False), rival.acquire(blocking=False)],
+         [True, False, False])
+    raised(TypeError, rival.acquire, True, 5)
+    raised(ValueError, lambda: rival.acquire(blocking=False, timeout=5))
+    raised(ValueError, rival.acquire, math.nan)
+
+
+def many_locks_share_a_thread_and_a_few_connections(node):
+    """Two of them lose their keys, and a second holder takes one of these."""
+    async def hold(lock):
+        async with lock:
+            entered.append(lock)
+            await may_leave.wait()
+
+    async def use():
+        tasks = [asyncio.ensure_future(hold(AsyncLock(client, f"many/{at}", 3600)))
+                 for at in range(200)]
+        while len(entered) < 200:
+            await asyncio.sleep(0.01)
+        expect(sum(bool(each.connection) for each in client.cache._pool().idle) <= 16,
+               "the connections of the burst stay open")
+        cache.batch([{"op": "delete", "key": f"lock/many/{at}"} for at in (7, 150)])
+        tasks.append(asyncio.ensure_future(hold(AsyncLock(client, "many/7", 3600))))
+        while len(entered) < 201:
+            await asyncio.sleep(0.01)
+        before = node.status()["commit"]
+        skip(1800)
+        expect(eventually(lambda: all(each._lease().renewal_due_in() > 0 or not each.is_held()
+                                      for each in entered)), "not all locks are renewed")
+        same([len(renewers()), sum(each.is_held() for each in entered)], [1, 199])
+        expect(node.status()["commit"] - before < 100, "the renewals share no requests")
+        may_leave.set()
+        outcomes = await asyncio.gather(*tasks, return_exceptions=True)
+        same([at for at, each in enumerate(outcomes) if each], [7, 150])
+
+    cache, client = patient(node.http), patient(node.http, kind=AsyncCache)
+    entered, may_leave = [], asyncio.Event()
+    expect(eventually(lambda: not renewers()), "an earlier case still renews")
+    with suspensions() as skip:
+        asyncio.run(use())
+
+
+def closing_a_client_ends_local_waits_and_those_of_fill_once(node):
+    async def use():
+        await client.set("fill/closed", "1", 3600)
+        async with lock:
+            waits = [asyncio.ensure_future(call()) for _ in range(3)
+                     for call in (lock.acquire, lambda: client.fill_once("closed", bytes))]
+            await asyncio.to_thread(eventually, lambda: any(
+                "fill/closed?index" in each.path for each in front.requests))
+            await client.close()
+            errors = await asyncio.gather(*waits, return_exceptions=True)
+            same([(type(each), "closed" in str(each)) for each in errors],
+                 [(RequestFailed, True)] * 6)
+        same([await lock.acquire(), await lock.release()], [True, True])
+
+    with Front(node) as front:
+        client = patient(front.url, kind=AsyncCache)
+        lock = AsyncLock(client, "closed", 3600)
+        asyncio.run(use())
+
+
+def a_rate_limit_tells_what_is_left_in_one_request(node):
+    with Front(node) as front:
+        quotas = [count_request(patient(front.url), "left", 2, window)
+                  for window in (3600, "1h", 3600.0)]
+        same([(bool(each), each.remaining, 3000 < each.reset_after <= 3600) for each in quotas],
+             [(True, 1, True), (True, 0, True), (False, 0, True)])
+        same(len(front.requests), 3)
+    client = patient(node.http, kind=AsyncCache)
+    same(asyncio.run(count_request(client, "left", 5, 0.5)), Quota(True, 4, 0.5))
+    for limit, window in ((1, None), (1, math.inf), (1, "keep"), (-1, 60), (math.nan, 60)):
+        raised(ValueError, is_allowed, client.cache, "left", limit, window)
 
 
 CASES = [a_block_renews_its_lock_and_a_bare_acquire_does_not,
@@ -359,7 +554,16 @@ CASES = [a_block_renews_its_lock_and_a_bare_acquire_does_not,
          a_lock_waits_in_no_queue, a_holder_registers_its_address_and_writes_with_a_ttl,
          a_block_holds_up_no_exit_and_a_child_renews_nothing, tasks_share_a_lock_and_a_rate_limit,
          the_manual_elects_a_leader_and_registers_a_service, the_readme_writes_under_a_lock,
-         a_cancelled_task_leaves_no_lock_behind]
+         a_cancelled_task_leaves_no_lock_behind,
+         a_former_holder_of_a_shared_lock_never_acts_for_its_successor,
+         the_helpers_of_a_stalled_block_never_act_for_its_successor,
+         a_lock_that_another_task_acquires_stays_usable_after_a_loss,
+         a_dropped_lock_keeps_no_memory_and_a_copy_holds_nothing, a_block_may_end_on_another_thread,
+         only_a_wait_that_can_never_end_counts_as_nested,
+         the_arguments_of_threadings_lock_are_understood_or_refused,
+         many_locks_share_a_thread_and_a_few_connections,
+         closing_a_client_ends_local_waits_and_those_of_fill_once,
+         a_rate_limit_tells_what_is_left_in_one_request]
 
 
 def main(kvserver, *only):

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""version_4.py KVSERVER: Python and Django work during an upgrade, while the cluster has no pins."""
+"""version_4.py KVSERVER: Python and Django work in an upgrade, while the cluster has no pins."""
 import asyncio
 import os
 import pathlib
@@ -50,7 +50,7 @@ def long_pins_are_refused(cache):
                  lambda: cache.set("long", "", 61, pin=True)):
         error = raised(RequestFailed, call)
         expect(error.applied == "no" and "version 5" in str(error), f"it raises {error}")
-    same(cache.get_many(["lock/long", "rate/long", "long"]), [None] * 3)
+    same(cache.get_many(["lock/long", "rate/long/61s/1", "long"]), [None] * 3)
 
 
 def main(kvserver):

@@ -144,7 +144,7 @@ TEST_CASE("the documents' recipes hold while leaders die", "[system][clients]") 
   kill_leaders(cluster, clients, {"sum/counted"});
   clients.finish();
   CHECK(number_at(cluster, "sum/locked") == number_at(cluster, "sum/counted"));
-  const long asked = number_at(cluster, "rate/ann");
+  const long asked = number_at(cluster, "rate/ann/3600s/20");
   CHECK(asked == number_at(cluster, "sum/counted"));
   CHECK(number_at(cluster, "allowed") == std::min(asked, 20L));
 }
