@@ -48,7 +48,7 @@ def forked_processes_share_neither_name_nor_connection(node):
 
 
 def a_lock_belongs_to_the_process_that_took_it(node):
-    cache = Cache(node.http, patience=PATIENCE)
+    cache = Cache(node.http, patience=PATIENCE, timeout=PATIENCE)
     cache.set("used", "once")
     numbers = [in_child(lambda: Lock(cache, "lapsing", ttl=0.2).__enter__().number)()
                for _ in range(2)]
