@@ -22,7 +22,10 @@ export default class Store {
   /** Resolves to whether each entry was stored. */
   setMany(entries: { key: string; value: any; ttl?: number }[]): Promise<any>;
   delete(key: string): Promise<boolean>;
-  /** Deletes the keys of the namespace, or without one all keys with the prefix. */
+  /**
+   * Deletes the keys of the namespace, or without one those that do not contain "::". Fails if
+   * instances of Keyv 5 with different namespaces share the store.
+   */
   clear(): Promise<void>;
   iterator(namespace?: string): AsyncGenerator<[string, any], void>;
   disconnect(): Promise<void>;

@@ -51,7 +51,7 @@ test("batches keep all bytes, and stay within the server's limits", async (conte
   await Promise.all(times(130, (at) => front.cache.delete(`${at}`)));
   assert.equal(takeMethods(front), "POST POST");
   await Promise.all(times(6, (at) => front.cache.set(`repeated/${at % 2}`)));
-  assert.equal(takeMethods(front), "POST POST POST");
+  assert.equal(takeMethods(front), "POST POST");
 });
 
 test("a write has the same result in company as alone, and fails no other", async () => {

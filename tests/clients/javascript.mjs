@@ -428,63 +428,6 @@ test("isAllowed counts each user's requests", async () => {
   await assert.rejects(isAllowed(cache, "ann", { seconds: 0 }), TypeError);
 });
 
-test("random writes that are not awaited take effect in the order of the calls", async () => {
-  let seed = 1;
-  const random = (count) => (seed = seed * 48_271 % 2_147_483_647) % count;
-  for (const own of [cache, new Cache(node, { patience: 240, batchWrites: true })]) {
-    const [model, keys] = [new Map(), times(3, (at) => `js/order/${at}`)];
-    await own.deletePrefix("js/order/");
-    for (let round = 0; round < 30; ++round) {
-      const expected = [];
-      const results = times(12, () => {
-        const [key, value] = [keys[random(3)], random(1000)];
-        const [given, isPresent] = [random(2) ? key : Buffer.from(key), model.has(key)];
-        const [result, promised, change] = [
-          () => [own.set(given, value), undefined, () => model.set(key, value)],
-          () => [own.set(given, new Blob([value])), undefined, () => model.set(key, value)],
-          () => [own.remove(given), isPresent, () => model.delete(key)],
-          () => [own.touch(given, 3600), isPresent, () => {}],
-          ...times(2, () => () => [own.incr(given).then(Boolean), true,
-                                   () => model.set(key, (model.get(key) ?? 0) + 1)]),
-          () => [own.batch(keys.map((each) => ({ op: "put", key: each, value }))).then(Boolean),
-                 true, () => keys.forEach((each) => model.set(each, value))],
-          () => [own.deletePrefix("js/order/"), model.size, () => model.clear()],
-        ][random(8)]();
-        expected.push(promised);
-        change();
-        return result;
-      });
-      assert.deepEqual(await Promise.all(results), expected);
-      assert.deepEqual((await own.getMany(keys)).map((value) => value && Number(value)),
-                       keys.map((key) => model.get(key) ?? null));
-    }
-  }
-});
-
-test("a write that is aborted while it waits lets no later one overtake", async (context) => {
-  let pass;
-  const front = await proxy(context, () => pass ? null : new Promise((resolve) => pass = resolve));
-  const [own, stop] = [front.cache, new AbortController()];
-  const calls = [own.set("js/queue", "1"), own.set("js/queue", "2", { signal: stop.signal }),
-                 own.set("js/queue", "3")];
-  await until(() => pass);
-  stop.abort();
-  await assert.rejects(calls[1], { name: "AbortError", applied: "no" });
-  await own.set("js/other");
-  assert.equal(front.requests.length, 2);
-  pass();
-  await Promise.all([calls[0], calls[2]]);
-  assert.equal(String(await cache.get("js/queue")), "3");
-});
-
-test("in an outage, the writes of one key give up together", async (context) => {
-  const refuse = (request, response) => response.writeHead(503).end();
-  const front = await proxy(context, refuse, { patience: 0 });
-  const calls = await Promise.allSettled(times(20, () => front.cache.set("js/outage")));
-  assert.deepEqual(calls.map(({ reason }) => reason.applied),
-                   ["unknown", ...times(19, () => "no")]);
-});
-
 test("a watch that waits ends with its consumer or its client", async (context) => {
   let open = 0;
   const front = await proxy(context, (request, response) => {

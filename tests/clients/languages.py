@@ -623,6 +623,10 @@ def javascript_keeps_its_rules(node):
     run(node.folder, "node", HERE / "javascript.mjs", node.http)
 
 
+def javascript_orders_its_writes(node):
+    run(node.folder, "node", HERE / "order.mjs", node.http)
+
+
 def javascript_holds_a_lease(node):
     run(node.folder, "node", HERE / "lock.mjs", node.http)
 
@@ -668,6 +672,7 @@ CASES = [
     many_long_polls_keep_their_connections,
     asyncio_has_the_same_calls,
     javascript_keeps_its_rules,
+    javascript_orders_its_writes,
     javascript_holds_a_lease,
     shell_keeps_its_rules,
 ]

@@ -4,7 +4,9 @@ import { readFileSync } from "node:fs";
 import { createServer } from "node:http";
 import https from "node:https";
 import { createCache } from "cache-manager";
+import { createCache as createCache8 } from "cache-manager8";
 import Keyv from "keyv";
+import Keyv6 from "keyv6";
 import { Cache } from "kvserver-client";
 import Store from "kvserver-client/keyv";
 import { beforeEach, expect, onTestFinished, test, vi } from "vitest";
@@ -89,33 +91,6 @@ test("with evictable, a key without a time to live gets the longest", async () =
   for (const key of "ab") expect(Math.round(await cache.ttl(`keyv/${key}`) / 31_536_000)).toBe(100);
 });
 
-test("writes of one key take effect in the order of the calls", async () => {
-  const store = new Store({ patience: 240 });
-  const calls = { set: (value) => store.set("a", value), delete: () => store.delete("a"),
-                  setMany: (value) => store.setMany([{ key: "a", value }]),
-                  clear: () => store.clear() };
-  let delay = 0;
-  for (const name of ["set", "batch", "remove", "deletePrefix"]) {
-    const call = store.cache[name].bind(store.cache);
-    store.cache[name] = async (...given) => {
-      const milliseconds = delay;
-      delay = 0;  // Only the first request is slow.
-      await new Promise((resolve) => setTimeout(resolve, milliseconds));
-      return call(...given);
-    };
-  }
-  for (const first of Object.keys(calls)) {
-    for (const second of Object.keys(calls)) {
-      delay = 50;
-      await Promise.all([calls[first]("first"), calls[second]("second")]);
-      expect([first, second, await store.get("a")])
-        .toEqual([first, second, second.startsWith("set") ? "second" : undefined]);
-    }
-  }
-  await Promise.all([calls.set("1"), calls.set("2"), calls.clear(), calls.set("3")]);
-  expect(await store.get("a")).toBe("3");
-});
-
 // Returns a store with 300 keys, whose clear has been stopped in its first batch, and a function
 // that lets the clear end. The store's requests pass a proxy, which refuses the key "refused".
 async function clearing() {
@@ -183,46 +158,10 @@ test("cache-manager's del wins over a set that it has not awaited", async () => 
   const keyv = open();
   const manager = createCache({ stores: [keyv], nonBlocking: true });
   const writes = [vi.spyOn(keyv, "set"), vi.spyOn(keyv, "delete")];
-  keyv.store.cache.set = async (...given) => {  // It is as slow as a large value is.
-    await new Promise((resolve) => setTimeout(resolve, 100));
-    return cache.set(...given);
-  };
-  await manager.set("page", "large");
+  await manager.set("page", "v".repeat(60_000));
   await manager.del("page");
   await Promise.all(writes.map(({ mock }) => mock.results[0].value));
   expect(await keyv.has("page")).toBe(false);
-});
-
-test("the sets of a busy key do not pile up", async () => {
-  const store = new Store({ patience: 240 });
-  const sent = vi.spyOn(store.cache, "set");
-  await Promise.all(Array.from({ length: 500 }, (_, at) => store.set("a", `${at}`)));
-  expect([await store.get("a"), sent.mock.calls.length]).toEqual(["499", 1]);
-});
-
-test("the deletions and batches of a busy key do not pile up", async () => {
-  const store = new Store({ patience: 240 });
-  const sent = ["set", "batch", "remove", "delete"].map((name) => vi.spyOn(store.cache, name));
-  const repeat = (call) => Promise.all(Array.from({ length: 100 }, (_, at) => call(at)));
-  await store.set("a", "old");
-  expect(await repeat(() => store.delete("a"))).toEqual([true, ...Array(99).fill(false)]);
-  const results = await repeat((at) => at % 2 ? store.delete("a") : store.set("a", "1"));
-  expect(results).not.toContain(false);
-  expect(await store.get("a")).toBe(undefined);
-  expect(sent.flatMap(({ mock }) => mock.calls).length).toBe(4);
-
-  // No call ends before all have been sent.
-  let [count, open] = [0];
-  const together = new Promise((resolve) => { open = resolve; });
-  for (const name of ["set", "batch"]) {
-    store.cache[name] = async (...given) => {
-      if (++count === 100) open();
-      await together;
-      return cache[name](...given);
-    };
-  }
-  await repeat((at) => store.setMany(["a", `b${at}`].map((key) => ({ key, value: `${at}` }))));
-  expect(await store.getMany(["a", "b0", "b99"])).toEqual(["99", "0", "99"]);
 });
 
 test("after a call has used up its patience, further calls try each node once", async () => {
@@ -326,14 +265,15 @@ test("in an outage, the writes of one key do not wait for each other without end
   const store = new Store(nodes.urls);
   nodes.step = 2000;
   const calls = await Promise.allSettled(Array.from({ length: 50 }, () => store.delete("a")));
-  expect(calls.map(({ reason }) => reason.applied)).toEqual(["unknown", ...Array(49).fill("no")]);
+  expect(calls.map(({ reason }) => reason.applied)).toEqual(
+    ["unknown", ...Array(48).fill("no"), "unknown"]);  // The last one has replaced the others.
 });
 
 test("the error of a full cache names the option evictable", async () => {
   const nodes = await madeUpNodes();
   const store = new Store(nodes.urls);
-  store.cache.delete = async () => {};
-  [nodes.status, nodes.body] = [507, '{"code":"memory_full","detail":"full","applied":"no"}'];
+  nodes.body = '{"code":"memory_full","detail":"full","applied":"no"}';
+  nodes.onRequest = () => { nodes.status = nodes.requests.length === 1 ? 507 : 204; };
   await expect(store.set("a", "1")).rejects.toThrow("option evictable");
 });
 
@@ -399,6 +339,62 @@ test("a second Keyv on the same store does not move the keys of the first", asyn
   await first.set("key", 1);
   const second = new Keyv(store, { namespace: "second" });
   expect([await first.get("key"), await second.get("key")]).toEqual([1, undefined]);
+});
+
+test("on a store with several namespaces, clear fails", async () => {
+  const store = new Store({ patience: 240 });
+  const [pages, sessions] = ["pages", "sessions"].map((namespace) => (
+    new Keyv({ store, namespace })));
+  await Promise.all([pages.set("a", 1), sessions.set("ann", 2)]);
+  const errors = [];
+  pages.on("error", ({ message }) => errors.push(message));
+  await pages.clear();
+  expect(errors).toEqual([expect.stringMatching(/"pages", "sessions".*its own Store/)]);
+  expect([await pages.get("a"), await sessions.get("ann")]).toEqual([1, 2]);
+});
+
+test("clear works after a change of the namespace, and for two Keyvs of one", async () => {
+  const [renamed, twin] = [open(), open()];
+  renamed.namespace = "renamed";
+  new Keyv(twin.store);
+  for (const keyv of [renamed, twin]) {
+    await keyv.set("a", 1);
+    await keyv.clear();
+    expect([await keyv.get("a"), keyv.errors]).toEqual([undefined, []]);
+  }
+});
+
+test("with Keyv 6, clear and the iterator stay within the namespace", async () => {
+  for (const shared of [null, new Store({ patience: 240, prefix: "keyv/a::b/" })]) {
+    const all = [undefined, "pages", "pages2", "sessions"].map((namespace) => (
+      new Keyv6(shared ?? new Store({ patience: 240 }), { namespace })));
+    for (const [at, keyv] of all.entries()) await keyv.set("user:1", at);
+    for (const [at, keyv] of all.entries()) {
+      expect(await entriesOf(keyv)).toEqual([["user:1", at]]);
+      await keyv.clear();
+      expect(await Promise.all(all.map((each) => each.get("user:1"))))
+        .toEqual(all.map((_, other) => other > at ? other : undefined));
+    }
+  }
+});
+
+test("a write of another namespace during a clear deletes nothing", async () => {
+  const store = new Store({ patience: 240 });
+  await store.set("sessions::ann", "1");
+  const [, existed] = await Promise.all([store.clear(), store.delete("sessions::ann")]);
+  expect(existed).toBe(true);
+});
+
+test("Keyv 6 works with cache-manager, many keys and a time to live", async () => {
+  const keyv = new Keyv6(new Store({ patience: 240 }));
+  const manager = createCache8({ stores: [keyv], ttl: 3_600_000 });
+  for (const made of ["first", "second"]) {
+    expect(await manager.wrap("page", () => made)).toBe("first");
+  }
+  expect(await cache.ttl("keyv/page")).toBeLessThanOrEqual(3600);
+  expect(await keyv.setMany([{ key: "a", value: 1 }, { key: "b", value: 2 }])).toEqual([true, true]);
+  expect(await keyv.deleteMany(["a", "absent"])).toEqual([true, false]);
+  expect(await keyv.getMany(["a", "b"])).toEqual([undefined, 2]);
 });
 
 test("a failed read is a miss and an error event", async () => {
