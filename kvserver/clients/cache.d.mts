@@ -82,7 +82,10 @@ export class CacheError extends Error {
   problem: Record<string, unknown>;
 }
 
-/** Writes of one key take effect in the order of the calls. Only calls of `incr` may overlap. */
+/**
+ * Writes of one key take effect in the order of the calls. A waiting `set`, `delete` or `remove`
+ * may be replaced by the next one, and then succeeds with it.
+ */
 export class Cache {
   /** Each node is a URL or HOST:PORT. Without any, they are read from KV_URLS. */
   constructor(...nodes: (string | string[])[]);
@@ -128,7 +131,7 @@ export class Cache {
             ttl?: Ttl | Omit<WriteOptions, "pin">): Promise<Bytes>;
   send(method: string, key: Key, parameters?: Record<string, Exclude<Value, Blob> | undefined>,
        body?: Value, options?: Options): Promise<Response>;
-  /** Ends the watches, and closes the idle connections. A later call connects again. */
+  /** Ends the watches and the waits for locks, and closes idle connections. Later calls work. */
   close(): void;
 }
 
@@ -142,7 +145,18 @@ export interface LimitOptions extends Options {
   pin?: boolean;
 }
 
-/** Counts a request in the key PREFIXrate/USER, and resolves to whether it is within the limit. */
+export interface Quota {
+  isAllowed: boolean;
+  /** How many further requests the window allows. */
+  remaining: number;
+  /** The seconds until the window ends. */
+  resetAfter: number;
+}
+
+/** Counts a request in the key PREFIXrate/USER/WINDOW/LIMIT, such as rate/bob/60s/100. */
+export function countRequest(cache: Cache, user: string | number | bigint,
+                             options?: LimitOptions): Promise<Quota>;
+/** Counts a request as `countRequest` does, and resolves to whether it is within the limit. */
 export function isAllowed(cache: Cache, user: string | number | bigint,
                           options?: LimitOptions): Promise<boolean>;
 
@@ -175,7 +189,8 @@ export class Lock {
 
   /**
    * Waits for the lock, renews it while the block runs, and releases it. Throws `LockLost` if it
-   * was lost meanwhile. The option `signal` ends only the wait.
+   * was lost meanwhile. The option `signal` ends only the wait. Fails at once within an open block
+   * of the same lock. A block that waits for a promise which nothing can settle loses its lock.
    */
   hold<T>(block: (lock: this) => T | Promise<T>, options?: Options): Promise<T>;
   /** Takes the lock without renewing it. Resolves to false if it is taken for `timeout` seconds. */

@@ -17,8 +17,8 @@ function script(text, exports) {
   return `"use strict";\n${body.replace(/^export (default )?/gm, "")}\n${exports}\n`;
 }
 
-convert("cache.mjs", "cache.cjs", (text) => (
-  script(text, "module.exports = { Cache, CacheError, Lock, LockLost, isAllowed };")));
+convert("cache.mjs", "cache.cjs", (text) => script(
+  text, "module.exports = { Cache, CacheError, Lock, LockLost, countRequest, isAllowed };"));
 convert("cache.d.mts", "cache.d.cts", (text) => text);
 
 // `require` returns the class itself. Code that was compiled from an `import` reads its `default`.

@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { Readable } from "node:stream";
 import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
-import { Cache, isAllowed } from "../../kvserver/clients/cache.mjs";
+import { Cache, countRequest, isAllowed } from "../../kvserver/clients/cache.mjs";
 import Store from "../../kvserver/clients/keyv.mjs";
 import { cache, node, proxy, times, until } from "./common.mjs";
 
@@ -422,10 +422,45 @@ test("isAllowed counts each user's requests", async () => {
   const ask = (user) => isAllowed(cache, user, { limit: 2, seconds: 3600, prefix: "js/" });
   assert.deepEqual([await ask(1), await ask(1), await ask(1), await ask("1b")],
                    [true, true, false, true]);
-  assert.equal((await cache.entry("js/rate/1")).pin, true);
+  assert.equal((await cache.entry("js/rate/1/3600s/2")).pin, true);
   await assert.rejects(ask(undefined), TypeError);
   await assert.rejects(isAllowed(cache, "ann", 5), TypeError);
-  await assert.rejects(isAllowed(cache, "ann", { seconds: 0 }), TypeError);
+  for (const seconds of [0, -1, "-1s", null, NaN, Infinity, "keep"]) {
+    await assert.rejects(isAllowed(cache, "ann", { seconds }), TypeError);
+  }
+});
+
+test("each rate limit counts for itself, and says what is left", async (context) => {
+  const [front, prefix] = [await proxy(context), "js/"];
+  const ask = (limit, seconds) => countRequest(front.cache, "two", { limit, seconds, prefix });
+  for (const [limit, seconds, ...expected] of [
+    [2, 3600, true, 1], [2, 7200, true, 1], [3, 3600, true, 2], [2.5, "1h", true, 0],
+    [2, 3600, false, 0], [Infinity, 3600.1, true, Infinity], [0, 3600, false, 0],
+  ]) {
+    const { isAllowed: allowed, remaining, resetAfter } = await ask(limit, seconds);
+    assert.deepEqual([allowed, remaining, front.requests.splice(0).length], [...expected, 1]);
+    assert.ok(resetAfter > 3000 && resetAfter <= (seconds === "1h" ? 3600 : seconds));
+  }
+  assert.equal(String(await cache.get("js/rate/two/3600100ms/inf")), "1");
+});
+
+test("a counter that another client has set ends with the window", async () => {
+  for (const ttl of [Infinity, 86_400]) {
+    await cache.set("js/rate/reset/3600s/2", 5, ttl);
+    assert.deepEqual(await countRequest(cache, "reset", { limit: 2, seconds: 3600, prefix: "js/" }),
+                     { isAllowed: false, remaining: 0, resetAfter: 3600 });
+    assert.ok(await cache.ttl("js/rate/reset/3600s/2") <= 3600);
+  }
+});
+
+test("closing the client ends the wait for another's computation", async (context) => {
+  await cache.set("fill/js/closed", "1");
+  const front = await proxy(context, ({ url }) => url.includes("wait=") && front.cache.close());
+  await Promise.all(times(3, () => assert.rejects(front.cache.fillOnce("js/closed", assert.fail),
+                                                  { status: 0, message: /was closed/ })));
+  assert.ok(front.requests.every(({ headers }) => !headers.prefer));
+  await cache.delete("fill/js/closed");
+  assert.equal(String(await front.cache.fillOnce("js/closed", () => "later")), "later");
 });
 
 test("a watch that waits ends with its consumer or its client", async (context) => {

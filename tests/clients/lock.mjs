@@ -1,10 +1,10 @@
-// lock.mjs HOST:PORT: the JavaScript client's Lock. Most tests move its clock instead of waiting.
+// lock.mjs HOST:PORT: what lock_cases.py leaves out for JavaScript. Most tests move the clock.
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
-import { once } from "node:events";
 import { syncBuiltinESMExports } from "node:module";
 import os from "node:os";
 import { test } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
 import { promisify } from "node:util";
 import { Cache, Lock, LockLost } from "../../kvserver/clients/cache.mjs";
 import { cache, node, proxy, times, until } from "./common.mjs";
@@ -21,60 +21,68 @@ function suspend(seconds) {
   suspended += seconds;
 }
 
-test("a block excludes others, shows its value, and gets a rising number", async () => {
-  const [lock, other] = times(2, (at) => new Lock(cache, "plain", { ttl, value: `host${at}` }));
-  const first = await lock.hold(async (held) => {
-    const { value, index, pin } = await cache.entry("lock/plain");
-    assert.deepEqual([String(value), index, pin], ["host0", held.number, true]);
-    assert.deepEqual([await other.acquire({ timeout: 0 }), await other.acquire({ timeout: 0.1 })],
-                     [false, false]);
-    assert.deepEqual([held.isHeld(), await held.isLost(), other.isHeld()], [true, false, false]);
-    await held.set("lock-test/written", "1", 60);
-    assert.ok(await cache.ttl("lock-test/written") <= 60);
-    await assert.rejects(held.set("lock-test/absent", "1", "keep"), { status: 412 });
-    return held.number;
-  });
-  assert.deepEqual([lock.isHeld(), lock.signal.aborted], [false, true]);
-  assert.equal(await lock.release(), false);
-  assert.ok(await other.acquire() && other.number > first);
-  assert.deepEqual([await other.release(), await cache.get("lock/plain")], [true, null]);
-});
-
-test("a block renews its lock, and a bare acquire does not", async (context) => {
-  const front = await proxy(context);
-  const lock = new Lock(front.cache, "renewed", { ttl });
-  await lock.hold(async () => {
-    for (let count = 1; count <= 4; ++count) {
-      suspend(ttl / 2.9);
-      // A renewal begins only after the previous one has ended.
-      await until(() => front.requests.length > count || !lock.isHeld());
-    }
-  });
-  await lock.acquire();
-  front.requests.length = 0;
-  suspend(0.8 * ttl);
-  assert.ok(lock.isHeld());
-  const ended = once(lock.signal, "abort");
-  suspend(0.1 * ttl + 1);
-  await ended;
-  await assert.rejects(lock.renew(), LockLost);
-  await assert.rejects(lock.set("lock-test/late", "1"), LockLost);
-  assert.deepEqual([await lock.isLost(), await lock.release(), front.requests], [true, false, []]);
-});
-
-test("a block that has lost its lock throws at its end", async () => {
-  const losses = [() => suspend(ttl), (lock) => cache.delete(lock.key),
-                  (lock) => cache.delete(lock.key).then(() => lock.isLost()),
-                  (lock) => cache.delete(lock.key).then(() => lock.set("lock-test/lost", "1")),
-                  ({ signal }) => suspend(ttl) ?? cache.watch("none", { signal }).next()];
-  for (const [at, lose] of losses.entries()) {
-    await assert.rejects(new Lock(cache, `lost/${at}`, { ttl }).hold(lose), LockLost);
-  }
-  assert.equal(await cache.get("lock-test/lost"), null);
+test("a block's end reports its own error, or else a loss", async () => {
+  const aborted = ({ signal }) => suspend(ttl) ?? cache.watch("none", { signal }).next();
+  await assert.rejects(new Lock(cache, "lost", { ttl }).hold(aborted), LockLost);
   const lock = new Lock(cache, "own error", { ttl });
   assert.equal(await lock.hold(() => lock.release()), true);
   const failure = new RangeError();
   await assert.rejects(lock.hold(() => suspend(ttl) ?? Promise.reject(failure)), failure);
+});
+
+test("a task that a block has started may take the lock once the block has ended", async () => {
+  const lock = new Lock(cache, "started", { ttl });
+  let later, proceed;
+  await lock.hold(async () => {
+    await assert.rejects(sleep(1).then(() => lock.hold(assert.fail)), /lock\/started is nested/);
+    later = new Promise((resolve) => proceed = resolve).then(() => lock.hold(() => lock.isHeld()));
+  });
+  await new Lock(cache, "meanwhile", { ttl }).hold(() => proceed() ?? later);
+  assert.equal(await later, true);
+});
+
+test("a block that has released its lock can take it again", async () => {
+  const lock = new Lock(cache, "again", { ttl });
+  assert.deepEqual(await lock.hold(async () => [
+    await lock.release(), await lock.acquire({ timeout: 0 }), lock.isHeld(), await lock.release(),
+  ]), [true, true, true, true]);
+});
+
+test("many locks need few connections, and a lost one harms no other", async (context) => {
+  const front = await proxy(context);
+  const locks = times(400, (at) => new Lock(front.cache, `many/${at}`, { ttl }));
+  let leave;
+  const left = new Promise((resolve) => leave = resolve);
+  const blocks = Promise.allSettled(locks.map((lock) => lock.hold(() => left)));
+  await until(() => locks.every((lock) => lock.isHeld()));
+  await cache.batch([7, 300].map((at) => ({ op: "delete", key: locks[at].key })));
+  front.requests.length = 0;
+  suspend(0.5 * ttl);
+  await Promise.allSettled(locks.map((lock) => lock.renew()));
+  assert.ok(front.requests.length < 400, `${front.requests.length} requests`);
+  suspend(0.5 * ttl);
+  assert.deepEqual(locks.flatMap((lock, at) => lock.isHeld() ? [] : [at]), [7, 300]);
+  leave();
+  assert.equal((await blocks).filter(({ reason }) => reason).length, 2);
+  assert.ok(front.connections <= 20, `${front.connections} connections`);
+  await until(async () => !(await cache.list("lock/many/")).length);
+});
+
+test("in an outage, waiters without a timeout hold up no other", async (context) => {
+  const refuse = (request, response) => response.writeHead(503).end();
+  const front = await proxy(context, refuse, { patience: 0, timeout: 0.2 });
+  const lock = (at) => new Lock(front.cache, `stuck/${at}`, { ttl });
+  const waiters = times(20, (at) => assert.rejects(lock(at).acquire(), /was closed/));
+  await assert.rejects(lock(20).acquire({ timeout: 0.1 }), { status: 0, applied: "no" });
+  front.cache.close();
+  await Promise.all(waiters);
+});
+
+test("an outdated read does not hide an outage", async (context) => {
+  const front = await proxy(context, ({ url }, response) => (
+    response.writeHead(url.includes("stale") ? 200 : 503, { "X-Raft-Index": 1 }).end()
+  ), { patience: 0 });
+  await assert.rejects(new Lock(front.cache, "behind").acquire({ timeout: 0.2 }), { status: 503 });
 });
 
 test("no renewal passes maxHold", async () => {
@@ -91,7 +99,7 @@ test("the deadline counts from the first attempt of a renewal", async (context) 
     if (front.requests.length === 2) return suspend(ttl / 2) ?? "lose";
   });
   const lock = new Lock(front.cache, "retried", { ttl });
-  await lock.acquire();
+  await lock.acquire({ timeout: 0 });
   await lock.renew();
   suspend(0.4 * ttl + 1);
   assert.deepEqual([front.requests.length, lock.isHeld()], [3, false]);
@@ -100,7 +108,7 @@ test("the deadline counts from the first attempt of a renewal", async (context) 
 test("the deadline ends each call, and a write is then in doubt", async (context) => {
   const front = await proxy(context, ({ method }) => method !== "PUT" && hang());
   const lock = new Lock(front.cache, "cut", { ttl });
-  await lock.acquire();
+  await lock.acquire({ timeout: 0 });
   const calls = Promise.allSettled([lock.set("a"), lock.set("a"), lock.renew(), lock.isLost()]);
   await until(() => front.requests.length === 4);
   suspend(ttl);
@@ -135,8 +143,8 @@ test("a short timeout gets past a hung node", async (context) => {
 
 test("a late answer gives no lock that has expired", async (context) => {
   const front = await proxy(context, async () => {
-    if (front.requests.length === 1) return "lose";
-    if (front.requests.length > 2) return;
+    if (front.requests.length === 2) return "lose";  // The first request is a read.
+    if (front.requests.length !== 3) return;
     suspend(ttl);
     await cache.delete("lock/late");
   });
@@ -157,38 +165,53 @@ test("a waiter polls if its long poll is refused", async (context) => {
 
 test("an abort ends the wait", async () => {
   const [lock, other] = times(2, () => new Lock(cache, "awaited", { ttl }));
-  await lock.hold(async () => {
-    for (const each of [lock, other]) {
-      await assert.rejects(each.hold(assert.fail, { signal: AbortSignal.timeout(50) }),
-                           { name: "AbortError" });
-    }
-  });
+  await lock.acquire();
+  for (const each of [lock, other]) {
+    await assert.rejects(each.hold(assert.fail, { signal: AbortSignal.timeout(50) }),
+                         { name: "AbortError" });
+  }
 });
 
-test("a block on a shared object never sees its successor's lock", async () => {
-  const [lock, steps] = [new Lock(cache, "shared", { ttl }), []];
-  const first = lock.hold(async () => {
-    await cache.delete(lock.key);
-    await lock.isLost();
-    await cache.set("lock-test/pause");
-    steps.push(lock.isHeld());
-  });
-  await Promise.all([assert.rejects(first, LockLost), lock.hold(() => steps.push("second"))]);
-  assert.deepEqual(steps, [false, "second"]);
+function program(body) {
+  const client = new URL("../../kvserver/clients/cache.mjs", import.meta.url);
+  const text = `import { Cache, Lock } from "${client}";\n${body}`;
+  return promisify(execFile)(process.execPath, ["--expose-gc", "--input-type=module", "-e", text]);
+}
+
+test("an unanswered release does not keep a program running", async (context) => {
+  const refuse = (request, response) => response.writeHead(503).end();
+  for (const fail of [hang, refuse]) {
+    const front = await proxy(context, (request, response) => (
+      request.method === "DELETE" && fail(request, response)));
+    const { stdout } = await program(`
+      const cache = new Cache("${front.cache.nodes}", { patience: 240, timeout: 0.5 });
+      console.log(await new Lock(cache, "exit/${fail.name}", { ttl: ${ttl} }).hold(() => "ok"));`);
+    assert.equal(stdout, "ok\n");
+  }
+});
+
+test("a block that only waits for its signal outlasts the collection of garbage", async () => {
+  const { stdout, stderr } = await program(`
+    const cache = new Cache("${node}", { patience: 240 });
+    const { now } = Date;
+    await new Promise((entered) => new Lock(cache, "collected", { ttl: ${ttl} }).hold(
+      ({ signal }) => new Promise((resolve) => entered(signal.onabort = resolve))));
+    await new Promise(setImmediate);
+    gc();
+    cache.batch = () => process.exit(console.log("renewed"));
+    Date.now = () => now() + 1000 * ${ttl};`);
+  assert.deepEqual([stdout, stderr], ["renewed\n", ""]);
 });
 
 test("only a block that may wait for the signal keeps a program running", async () => {
-  const client = new URL("../../kvserver/clients/cache.mjs", import.meta.url);
-  const program = `
-    import { Cache, Lock } from "${client}";
+  const ran = await program(`
     const cache = new Cache("${node}", { patience: 240 });
     await new Lock(cache, "exit/bare", { ttl: ${ttl} }).acquire();
     await new Promise((entered) => new Lock(cache, "exit/hung", { ttl: ${ttl} }).hold(
       () => new Promise(entered)));
     await new Lock(cache, "exit/waits", { ttl: ${ttl}, maxHold: 0.3 }).hold(({ signal }) => (
       signal.aborted || new Promise((resolve) => signal.addEventListener("abort", resolve))
-    )).catch((error) => console.log(error.name));`;
-  const ran = await promisify(execFile)(process.execPath, ["--input-type=module", "-e", program]);
+    )).catch((error) => console.log(error.name));`);
   assert.equal(ran.stdout, "LockLost\n");
 });
 

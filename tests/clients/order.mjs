@@ -7,6 +7,7 @@ import Store from "../../kvserver/clients/keyv.mjs";
 import { cache, proxy, times, until } from "./common.mjs";
 
 const ROUNDS = Number(process.argv[3] ?? 48);
+const STORE = { patience: 240, timeout: 240, prefix: "order/keyv/" };
 const LARGE = Buffer.alloc(1_100_000);  // The node refuses it.
 
 function generator(seed) {
@@ -68,6 +69,7 @@ function randomCall(own, keys, key, random, signal) {
   const [given, ttl] = [random(4) ? key : Buffer.from(key), 3600 * hours];
   const [put, drop] = [() => [value, hours], () => null];
   const tellsPresence = (state, result) => result === Boolean(state);
+  const thousands = (number) => Math.floor(number / 1000);  // Increments run in any order.
   const prefix = key.slice(0, random(3) ? -3 : -1);
   const [name, start, apply, fits = () => true, written = [key]] = [
     ...times(3, () => ["set", () => own.set(given, value, { ttl, signal }), put]),
@@ -83,7 +85,7 @@ function randomCall(own, keys, key, random, signal) {
                        (state) => state && [state[0], hours], tellsPresence]),
     ...times(3, () => ["incr", () => own.incr(given, { signal }),
                        (state) => state ? [state[0] + 1, state[1]] : [1, Infinity],
-                       (state, sum) => sum - sum % 1000 === (state ? state[0] - state[0] % 1000 : 0)]),
+                       (state, sum) => thousands(sum) === thousands(state?.[0] ?? 0)]),
     ["batch", () => own.batch([{ op: "put", key, value, ttl }], { signal }), put,
      (state, [{ outcome }]) => outcome === (state ? "replaced" : "created")],
     ...times(2, () => [`deletePrefix ${prefix}`, () => own.deletePrefix(prefix, { signal }), drop,
@@ -123,7 +125,8 @@ async function checkRound(calls, model) {
       const [value, ttl] = await Promise.all([cache.get(key), cache.ttl(key)]);
       const state = value && [Number(value), Math.round(ttl / 3600)];
       const shown = (each) => String(mayOvertake.has(key) ? each?.[0] : each);
-      assert.ok(possible.map(shown).includes(shown(state)), `${story.join("\n")}\n${key}: ${state}`);
+      assert.ok(possible.map(shown).includes(shown(state)),
+                `${story.join("\n")}\n${key}: ${state}`);
       model.set(key, state);
     }
   };
@@ -167,7 +170,7 @@ test("the writes of a busy key take two requests", async (context) => {
   assert.deepEqual([String(await cache.get("order/busy")), requests.splice(0).length], ["2999", 2]);
   await Promise.all(times(3000, (at) => own.touch("order/busy", 7200 - at)));
   assert.deepEqual([await cache.ttl("order/busy") <= 4201, requests.splice(0).length], [true, 2]);
-  const calls = times(3000, (at) => at % 3 === 2 ? own.set("order/busy") : own.remove("order/busy"));
+  const calls = times(3000, (at) => own[at % 3 === 2 ? "set" : "remove"]("order/busy"));
   assert.deepEqual(await outcomes(calls), times(3000, (at) => [true, false, "ok"][at % 3]));
   assert.equal(requests.length, 2);
 });
@@ -192,7 +195,8 @@ test("if a write is refused, the one that it has replaced is sent", async () => 
   const key = "order/refused";
   const calls = [cache.set(key, "1"), cache.remove(key), cache.set(key, "2"),
                  cache.set(key, "3", "soon"), ...times(3, () => cache.set(key, LARGE))];
-  assert.deepEqual(await outcomes(calls), ["ok", true, "ok", "400 no", ...times(3, () => "413 no")]);
+  assert.deepEqual(await outcomes(calls),
+                   ["ok", true, "ok", "400 no", ...times(3, () => "413 no")]);
   assert.equal(String(await cache.get(key)), "2");
 });
 
@@ -256,18 +260,20 @@ test("a write does not wait for the deletion of its prefix", async (context) => 
 
 test("Keyv's store deletes a refused value's key before the next write", async (context) => {
   const front = await proxy(context);
-  const store = new Store(front.cache.nodes, { patience: 240, timeout: 240, prefix: "order/keyv/" });
+  const store = new Store(front.cache.nodes, STORE);
   const large = "v".repeat(LARGE.length);
-  assert.deepEqual(await outcomes([store.set("a", large), store.set("a", "new")]), ["413 no", true]);
+  assert.deepEqual(await outcomes([store.set("a", large), store.set("a", "new")]),
+                   ["413 no", true]);
   assert.equal(await store.get("a"), "new");
-  const calls = [store.set("a", "1"), store.delete("a"), store.set("a", "2"), store.set("a", large)];
+  const calls = [store.set("a", "1"), store.delete("a"), store.set("a", "2"),
+                 store.set("a", large)];
   assert.deepEqual(await outcomes(calls), [true, true, true, "413 no"]);
   assert.equal(await store.get("a"), undefined);
 });
 
 test("the calls of Keyv's store do not pile up on a busy key", async (context) => {
   const { cache: { nodes }, requests } = await proxy(context);
-  const store = new Store(nodes, { patience: 240, timeout: 240, prefix: "order/keyv/" });
+  const store = new Store(nodes, STORE);
   await Promise.all(times(500, (at) => at % 2 ? store.set("a", `${at}`) : store.delete("a")));
   assert.equal(requests.splice(0).length, 2);
   const value = "v".repeat(5000);

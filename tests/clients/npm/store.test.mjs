@@ -392,7 +392,8 @@ test("Keyv 6 works with cache-manager, many keys and a time to live", async () =
     expect(await manager.wrap("page", () => made)).toBe("first");
   }
   expect(await cache.ttl("keyv/page")).toBeLessThanOrEqual(3600);
-  expect(await keyv.setMany([{ key: "a", value: 1 }, { key: "b", value: 2 }])).toEqual([true, true]);
+  expect(await keyv.setMany([{ key: "a", value: 1 }, { key: "b", value: 2 }]))
+    .toEqual([true, true]);
   expect(await keyv.deleteMany(["a", "absent"])).toEqual([true, false]);
   expect(await keyv.getMany(["a", "b"])).toEqual([undefined, 2]);
 });

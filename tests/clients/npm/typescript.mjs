@@ -6,7 +6,8 @@ import ts from "typescript";
 
 const PROGRAM = `
 import { Keyv } from "keyv";
-import { Cache, CacheError, Lock, LockLost, isAllowed, type Settings } from "kvserver-client";
+import { Cache, CacheError, Lock, LockLost, countRequest, isAllowed } from "kvserver-client";
+import type { Quota, Settings } from "kvserver-client";
 IMPORT_STORE;
 
 const settings: Settings = { patience: 240, timeout: 5, batchWrites: true };
@@ -20,7 +21,9 @@ async function main() {
   const lock = new Lock(cache, "job", { prefix: "keyv/typed/", ttl: 60, value: "here" });
   const isHeld: boolean = await lock.hold(async (held) => held.isHeld() && !held.signal.aborted);
   const isLost = await lock.renew().catch((error: unknown) => error instanceof LockLost);
-  console.log(isHeld, isLost, await isAllowed(cache, "ann", { prefix: "keyv/typed/" }));
+  const quota: Quota = await countRequest(cache, "ann", { prefix: "keyv/typed/" });
+  console.log(isHeld, isLost, quota.isAllowed,
+              await isAllowed(cache, "ann", { prefix: "keyv/typed/" }));
   // @ts-expect-error
   if (!values) await cache.set("key", { a: 1 });
   // @ts-expect-error
@@ -57,5 +60,5 @@ for (const [at, [module, moduleResolution, suffix, importing, more]] of MODES.en
   assert.ok(!complaints, `${mode}: ${complaints}`);
   program.emit();
   const output = execFileSync(process.execPath, [file.replace(/ts$/, "js")], { encoding: "utf8" });
-  assert.equal(output, 'true true {"value":1}\ntrue true true\n', mode);
+  assert.equal(output, 'true true {"value":1}\ntrue true true true\n', mode);
 }
