@@ -17,10 +17,13 @@ raft_register(clients.properties
   COMMAND ${python} -B ${CMAKE_CURRENT_SOURCE_DIR}/properties.py $<TARGET_FILE:kvserver>)
 raft_register(clients.locks
   COMMAND ${python} -B ${CMAKE_CURRENT_SOURCE_DIR}/locks.py $<TARGET_FILE:kvserver>)
+set(lock_drivers javascript=${CMAKE_CURRENT_SOURCE_DIR}/lock_driver.mjs)
 raft_register(clients.lock_cases
-  COMMAND ${python} -B ${CMAKE_CURRENT_SOURCE_DIR}/lock_cases.py $<TARGET_FILE:kvserver>)
+  COMMAND ${python} -B ${CMAKE_CURRENT_SOURCE_DIR}/lock_cases.py $<TARGET_FILE:kvserver>
+          ${lock_drivers})
 raft_register(clients.leases
-  COMMAND ${python} -B ${CMAKE_CURRENT_SOURCE_DIR}/leases.py $<TARGET_FILE:kvserver>)
+  COMMAND ${python} -B ${CMAKE_CURRENT_SOURCE_DIR}/leases.py $<TARGET_FILE:kvserver>
+          ${lock_drivers})
 raft_register(clients.leaving
   COMMAND ${python} -B ${CMAKE_CURRENT_SOURCE_DIR}/leaving.py $<TARGET_FILE:kvserver>)
 raft_register(clients.version_4

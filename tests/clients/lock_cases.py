@@ -25,6 +25,7 @@ TTL = 3600
 NOTICE = 1.5  # Seconds in which a lock notices that a clock has moved.
 # A block in C++ is a function call, which always ends, and `acquire(true)` does not compile.
 LACKS = {"cpp": {"abandon", "true"}}
+STARTING = threading.Lock()  # A fork would keep the socket that tests a free port bound.
 
 
 class Trial:
@@ -36,10 +37,11 @@ class Trial:
         self.key, self.data = "lock/" + self.name, "data/" + self.name
         self.is_connected = threading.Event()
         self.is_connected.set()
-        self.front = cleanup.enter_context(Front(self.node, self.serve))
-        cleanup.callback(self.is_connected.set)
-        cleanup.callback(driver.stop, kill=True)
-        driver.start()
+        with STARTING:
+            self.front = cleanup.enter_context(Front(self.node, self.serve))
+            cleanup.callback(self.is_connected.set)
+            cleanup.callback(driver.stop, kill=True)
+            driver.start()
         self.a, self.b, self.c = map(driver.actor, "abc")
         same(self.a("open", "C", self.front.url, PATIENCE), "ok")
         self.new("L")
