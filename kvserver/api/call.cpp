@@ -52,10 +52,14 @@ std::vector<Index> parse_tags(std::string_view list) {
 }
 
 // RFC 7240 2: preferences are separated by commas, and each may have a value and parameters.
-bool prefers(std::string_view list, std::string_view wanted) {
-  return std::ranges::any_of(input::list(list), [wanted](std::string_view preference) {
-    return input::word(preference.substr(0, preference.find_first_of("=;"))) == wanted;
-  });
+// Returns what follows the name of the preference `wanted`, if the request has that preference.
+std::optional<std::string_view> preference(const Request& request, std::string_view wanted) {
+  if (!request.headers.prefer) return std::nullopt;
+  for (const std::string_view each : input::list(*request.headers.prefer)) {
+    const std::size_t end = std::min(each.find_first_of("=;"), each.size());
+    if (input::word(each.substr(0, end)) == wanted) return each.substr(end);
+  }
+  return std::nullopt;
 }
 
 // People read the plain routes and health, programs the others.
@@ -170,8 +174,21 @@ const Route& Call::find_route() {
 
 bool Call::redirects(const Route& route) const {
   if (text("forward") != nullptr && !flag("forward")) return true;
-  return request.headers.prefer && prefers(*request.headers.prefer, "redirect") &&
-         !entry_of("forward", route.parameters).empty();
+  return preference(request, "redirect") && !entry_of("forward", route.parameters).empty();
+}
+
+std::optional<Turn> Call::turn() const {
+  const auto asked = preference(request, "turn");
+  if (!asked) return std::nullopt;
+  const std::size_t end = std::min(asked->find(';'), asked->size());
+  const std::string parameter = input::word(asked->substr(std::min(end + 1, asked->size())));
+  Turn turn{.is_last = parameter == "last"};
+  if (end != 0) turn.ticket = raft::parse_number(input::unquote(asked->substr(1, end - 1)));
+  if ((end != 0 && !turn.ticket) || (!parameter.empty() && !turn.is_last)) {
+    throw bad_request(
+        "Prefer: turn takes the ticket from X-KV-Turn, for example turn=17 or turn=17; last");
+  }
+  return turn;
 }
 
 bool Call::flag(std::string_view name) const {

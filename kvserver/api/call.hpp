@@ -80,6 +80,8 @@ class Call {
   Lifetime lifetime() const;
   /// Whether the client asks the leader itself: `?forward=false` or `Prefer: redirect`.
   bool redirects(const Route& route) const;
+  /// From `Prefer: turn`. Absent if the client does not wait in turn.
+  std::optional<Turn> turn() const;
   raft::ReadLevel level() const;
 
   /// `access` with what the request says of timeout and consistency; for a write also the session.

@@ -51,12 +51,25 @@ Response found_response(Service& service, Style style, const std::vector<Index>&
   return response;
 }
 
+// A client that cannot take the lock must not hold up those that can.
+bool may_write(const Service& service, const Call& call, BytesView key) try {
+  return service.authorize(Right::write, call.request.headers.authorization.value_or(""))
+      .covers(key);
+} catch (const Problem&) {
+  return false;
+}
+
 boost::asio::awaitable<void> poll_value(Service& service, Call& call, Job& job, Lookup& lookup,
-                                        Index after, raft::Duration wait) {
+                                        Index after, raft::Duration wait,
+                                        std::optional<Turn>& turn) {
   const Poll poll{after, wait, [&call](std::function<void()> leave) {
                     return call.client.on_leaving(std::move(leave));
                   }};
-  co_await service.cache().poll(lookup, job, poll);
+  if (turn) {
+    co_await service.cache().get_in_turn(lookup, job, *turn, &poll);
+  } else {
+    co_await service.cache().poll(lookup, job, poll);
+  }
   // The token may have been revoked meanwhile.
   call.permit = service.authorize(Right::read, call.request.headers.authorization.value_or(""));
   call.check_key(lookup.key);
@@ -94,9 +107,13 @@ Answer get_value(Service& service, Call& call, Job job) {
         "wait needs the index after which a change counts, for example "
         "/v1/kv/name?index=17&wait=30s");
   }
+  std::optional<Turn> turn = call.turn();
+  if (turn && !may_write(service, call, lookup.key)) turn.reset();
   call.reading();
   if (after) {
-    co_await poll_value(service, call, job, lookup, *after, wait);
+    co_await poll_value(service, call, job, lookup, *after, wait, turn);
+  } else if (turn) {
+    co_await service.cache().get_in_turn(lookup, job, *turn, nullptr);
   } else {
     co_await service.cache().get(lookup, job);
   }
@@ -105,6 +122,8 @@ Answer get_value(Service& service, Call& call, Job job) {
                           ? found_response(service, call.style, known, *std::move(lookup.item))
                           : absent_response(call.style);
   add_freshness(response, call.access);
+  if (turn) response.add("X-KV-Turn", *turn->ticket);
+  if (turn && turn->ahead != 0) response.add("X-KV-Ahead", turn->ahead);
   response.charge = job.count_reply();
   co_return response;
 }

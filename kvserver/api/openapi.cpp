@@ -129,6 +129,10 @@ json::object parameter(const Parameter& known, const char* place) {
   return object;
 }
 
+bool reads_one_key(const Route& route) {
+  return route.path.ends_with("{key}") && route.right == Right::read;
+}
+
 json::array parameters_of(const Route& route) {
   json::array list;
   if (const std::size_t brace = route.path.find('{'); brace != std::string_view::npos) {
@@ -154,6 +158,11 @@ json::array parameters_of(const Route& route) {
         {"If-None-Match", "a read: `304` for these ETags; a write: `*`, only if the key is absent"},
         "header"));
   }
+  if (reads_one_key(route)) {
+    list.push_back(parameter(
+        {"Prefer", "`turn`, `turn=TICKET` or `turn=TICKET; last`: waits in turn for a lock"},
+        "header"));
+  }
   if (route.path == "/v1/cluster/members" && route.methods == "PUT") {
     list.push_back(parameter({"If-Match", "only if `/v1/cluster` has this ETag"}, "header"));
   }
@@ -166,8 +175,16 @@ json::array parameters_of(const Route& route) {
   return list;
 }
 
-json::object responses_of(const Route& route, bool is_head) {
+// A waiter also gets these with a 404.
+json::object turn_headers() {
   json::object headers;
+  headers["X-KV-Turn"] = object_with_one("schema", schema_of("string"));
+  headers["X-KV-Ahead"] = object_with_one("schema", schema_of("integer"));
+  return headers;
+}
+
+json::object responses_of(const Route& route, bool is_head) {
+  json::object headers = reads_one_key(route) ? turn_headers() : json::object();
   headers["X-Raft-Index"] = object_with_one("schema", schema_of("integer"));
   if (route.path.ends_with("{key}")) {
     headers["ETag"] = object_with_one("schema", schema_of("string"));
@@ -189,6 +206,7 @@ json::object responses_of(const Route& route, bool is_head) {
   json::object error =
       object_with_one("content", content_of_body(is_for_people ? "text" : "Problem"));
   error["description"] = "an error";
+  if (reads_one_key(route)) error["headers"] = turn_headers();
   responses["default"] = std::move(error);
   return responses;
 }

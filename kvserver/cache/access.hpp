@@ -3,6 +3,8 @@
 
 #include <algorithm>
 #include <chrono>
+#include <cstddef>
+#include <cstdint>
 #include <optional>
 
 #include <libraft/request.hpp>
@@ -16,6 +18,13 @@ struct Lifetime {
   bool keeps_ttl = false;               ///< `ttl=keep`; `ttl` is then 0.
   std::optional<bool> pin{};
   bool operator==(const Lifetime&) const = default;
+};
+
+/// A client's request for its turn at a lock. See WaitQueues.
+struct Turn {
+  std::optional<std::uint64_t> ticket{};  ///< The cache gives one to a newcomer.
+  bool is_last = false;   ///< The client gives up unless this request brings its turn.
+  std::size_t ahead = 0;  ///< The result: how many waiters come before this one.
 };
 
 /// The options and result metadata of one cache operation. The caller owns this object and must

@@ -19,6 +19,7 @@ Cache::Cache(Backend& backend, const CacheLimits& limits)
       store_(backend.store()),
       limits_(limits),
       watchers_(backend.executor(), store_.changes()),
+      wait_queues_(watchers_, limits.watchers_max),
       scheduler_(std::make_shared<Scheduler>(backend.executor(), limits.reply_bytes_max)) {}
 
 Cache::~Cache() { backend_.readers().shut_down(); }

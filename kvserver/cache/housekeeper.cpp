@@ -321,6 +321,7 @@ asio::awaitable<void> Housekeeper::watch_contact() {
     co_await rest(look_interval);
     if (has_stopped_) co_return;
     cache_.check_contact();
+    cache_.wait_queues().expire(WaitQueues::Clock::now());
   }
 }
 

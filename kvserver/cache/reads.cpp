@@ -218,6 +218,10 @@ bool has_succeeded(const raft::Result<void>& looked) {
   throw Refusal(looked.error(), {.is_write = false});
 }
 
+Refusal too_many_watchers() {
+  return {Refusal::Cause::crowded, "too many watches and long polls are open"};
+}
+
 }  // namespace
 
 // Returns the consistency level for a read. If an earlier read's barrier covers this read too,
@@ -255,7 +259,7 @@ bool Cache::glance_at(Glance& glance, const Reader& read) {
 Cache::Awaitable<> Cache::read_key(Lookup& lookup, Job& job, raft::ReadLevel level,
                                    Purpose purpose) {
   co_await backend_.read(level, lookup.access.time_left(), {});
-  Glance glance{job.bytes(), purpose == Purpose::reply ? lookup.known : std::span(any_change)};
+  Glance glance{job.bytes(), purpose == Purpose::check ? std::span(any_change) : lookup.known};
   const auto read = [&](const Store& store, Glance& at) { return look_up(store, lookup, at); };
   if (!glance_at(glance, read)) {
     const Read again = read;
@@ -358,6 +362,61 @@ Cache::Awaitable<> Cache::wait_for_key(const Bytes& key, Index from, const Poll&
     is_over = is_over || !cancelled;
   }
   poll.on_leaving(nullptr);
+}
+
+Cache::Awaitable<> Cache::get_in_turn(Lookup& lookup, Job& job, Turn& turn, const Poll* poll) {
+  Access& access = lookup.access;
+  if (!turn.ticket) turn.ticket = wait_queues_.new_ticket(now());
+  asio::steady_timer timer(backend_.executor());
+  WaitQueues::Waiter waiter(wait_queues_, lookup.key, *turn.ticket, timer);
+  bool has_left = false;
+  if (poll == nullptr) {
+    co_await read_key(lookup, job, level_for(access), Purpose::turn);
+  } else {
+    if (!waiter.is_admitted()) throw too_many_watchers();
+    timer.expires_after(poll->wait);
+    has_left = !poll->on_leaving([&timer, &has_left] {
+      has_left = true;
+      timer.cancel();
+    });
+    try {
+      co_await backend_.read(access.level, access.time_left(), {});
+      co_await wait_for_turn(lookup, job, waiter, timer, has_left);
+    } catch (...) {
+      poll->on_leaving(nullptr);
+      throw;
+    }
+    poll->on_leaving(nullptr);
+  }
+  turn.ahead = waiter.count_ahead();
+  if (has_left) co_return;
+  if (lookup.item || turn.ahead != 0) {
+    if (!turn.is_last) waiter.keep();
+  } else if (poll != nullptr || !waiter.is_alone()) {  // An idle lock needs no queue.
+    waiter.keep_for_turn(*access.as_of);
+  }
+}
+
+// Reads the key into `lookup` once it is the waiter's turn, `timer` expires or the client leaves.
+Cache::Awaitable<> Cache::wait_for_turn(Lookup& lookup, Job& job, WaitQueues::Waiter& waiter,
+                                        asio::steady_timer& timer, const bool& has_left) {
+  const auto is_over = [&] { return has_left || Access::Clock::now() >= timer.expiry(); };
+  for (;;) {
+    bool may_sleep = true;
+    if (is_over() || waiter.is_first_request()) {
+      const Index next = watchers_.history().next();
+      lookup.access.begun = {};
+      co_await read_key(lookup, job, raft::ReadLevel::stale, Purpose::turn);
+      if (is_over() || (waiter.count_ahead() == 0 && !lookup.item)) co_return;
+      lookup.item.reset();
+      job.release();
+      may_sleep = waiter.watch(next);
+    }
+    refuse_if_draining();
+    refuse_if_cut_off();
+    if (may_sleep) co_await timer.async_wait(asio::as_tuple(asio::deferred));
+    co_await scheduler_->turn(Scheduler::Queue::watchers);
+  }
 }
 
 Cache::Awaitable<Listing> Cache::get(Access& access, Job& job, std::vector<Bytes> keys) {
@@ -557,9 +616,7 @@ Cache::Awaitable<Index> Cache::begin_watch(Access& access, std::optional<Index> 
 void Cache::admit_watcher(const Access& access, Index from) const {
   refuse_if_draining();
   refuse_if_cut_off();
-  if (watchers_.size() >= limits_.watchers_max) {
-    throw Refusal(Refusal::Cause::crowded, "too many watches and long polls are open");
-  }
+  if (watchers_.size() >= limits_.watchers_max) throw too_many_watchers();
   const Index oldest = watchers_.history().oldest();
   if (from >= oldest && !is_foreign(access, from.prev())) return;
   Refusal refusal(Refusal::Cause::forgotten,

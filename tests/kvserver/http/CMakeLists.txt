@@ -34,6 +34,7 @@ raft_test(http_test QUICK
     tls_connection_test.cpp
     tls_filter_test.cpp
     tokens_test.cpp
+    turns_test.cpp
     watch_test.cpp
     ${PROJECT_SOURCE_DIR}/tests/support/certificates.cpp
     ${PROJECT_SOURCE_DIR}/tests/support/tls_peer.cpp

@@ -163,6 +163,20 @@ TEST_CASE("clients read without a token only what the file allows to all", "[htt
 }
 
 // A browser would ask for a password in front of the dashboard's own dialog, and keep it.
+TEST_CASE("only a client that may write a lock gets a place in its queue", "[http][tokens]") {
+  const TokenFile file("read r\nwrite w prefix=own/\nread w\n");
+  ServerFixture f;
+  f.service.set_tokens(kv::Tokens::read(file.path).value());
+  const auto has_ticket = [&](const std::string& key, const std::string& token) {
+    const RawReply reply = f.client().ask(get("/v1/kv/" + key, bearer(token) + "Prefer: turn\r\n"));
+    CHECK(reply.status == 404);
+    return reply.has_field("X-KV-Turn");
+  };
+  CHECK(has_ticket("own/lock", "w"));
+  CHECK_FALSE(has_ticket("lock", "w"));
+  CHECK_FALSE(has_ticket("own/lock", "r"));
+}
+
 TEST_CASE("programs are offered Basic authentication, and browsers are not", "[http][tokens]") {
   const TokenFile file("anonymous read prefix=pub/\nread secret\n");
   ServerFixture f;
