@@ -5,6 +5,9 @@ find_program(python python3 REQUIRED)
 
 add_executable(clients_driver EXCLUDE_FROM_ALL driver.cpp)
 target_link_libraries(clients_driver PRIVATE kvserver::client_tls libraft_flags test_flags)
+add_executable(clients_lock_driver EXCLUDE_FROM_ALL lock_driver.cpp)
+target_link_libraries(clients_lock_driver PRIVATE kvserver::client libraft_flags test_flags)
+target_compile_options(clients_lock_driver PRIVATE -O0)  # It only waits, so it compiles quickly.
 
 raft_register(clients.languages
   COMMAND ${python} -B ${CMAKE_CURRENT_SOURCE_DIR}/languages.py $<TARGET_FILE:kvserver>)
@@ -17,7 +20,8 @@ raft_register(clients.properties
   COMMAND ${python} -B ${CMAKE_CURRENT_SOURCE_DIR}/properties.py $<TARGET_FILE:kvserver>)
 raft_register(clients.locks
   COMMAND ${python} -B ${CMAKE_CURRENT_SOURCE_DIR}/locks.py $<TARGET_FILE:kvserver>)
-set(lock_drivers javascript=${CMAKE_CURRENT_SOURCE_DIR}/lock_driver.mjs)
+set(lock_drivers javascript=${CMAKE_CURRENT_SOURCE_DIR}/lock_driver.mjs
+  cpp=$<TARGET_FILE:clients_lock_driver>)
 raft_register(clients.lock_cases
   COMMAND ${python} -B ${CMAKE_CURRENT_SOURCE_DIR}/lock_cases.py $<TARGET_FILE:kvserver>
           ${lock_drivers})
