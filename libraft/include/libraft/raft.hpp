@@ -11,6 +11,7 @@
 #include <libraft/metrics_page.hpp>
 #include <libraft/node.hpp>
 #include <libraft/node_files.hpp>
+#include <libraft/notifier.hpp>
 #include <libraft/offline.hpp>
 #include <libraft/options.hpp>
 #include <libraft/ordered_map.hpp>

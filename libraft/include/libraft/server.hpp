@@ -16,6 +16,7 @@
 #include <libraft/detail/read_function.hpp>
 #include <libraft/error.hpp>
 #include <libraft/membership.hpp>
+#include <libraft/notifier.hpp>
 #include <libraft/options.hpp>
 #include <libraft/request.hpp>
 #include <libraft/state_machine.hpp>
@@ -24,10 +25,14 @@
 namespace raft {
 
 class Group;
+class Leadership;
 class Node;
 namespace detail {
 class ServerPort;
 }
+
+/// The timeout of a wait that has none.
+inline constexpr Duration forever = Duration::max();
 
 struct LIBRAFT_STD_ABI ServerOptions {
   std::uint64_t id = 0;    ///< This process's number among `members`.
@@ -52,12 +57,13 @@ struct LIBRAFT_STD_ABI ServerOptions {
 /// on Node and Group, to which group() leads.
 ///
 /// **Threads.** Every call works on every node, and any thread may make it but those of libraft:
-/// not from within the machine, a read's function or a handler. Only status() and address() work
-/// there too.
+/// not from within the machine, a read's function or a handler. Only stop(), now(), status() and
+/// address() work there too.
 ///
 /// **Deadlines.** A call blocks until its `deadline` from now at most: 0 means `patience`, and the
 /// maximum is half an hour. Until then it waits for a leader, and tries again after an error that
 /// may pass, such as `busy`. A function that holds up the node's thread delays deadlines too.
+/// read_when() and while_leading() have rules of their own.
 ///
 /// **Errors** are thrown as Failure, a std::runtime_error whose what() says what has happened and
 /// why. After the code() unknown_outcome the request may still take effect. After any other, it
@@ -75,7 +81,7 @@ class Server {
   Server(ServerOptions options, StateMachine& machine);
   /// For libraft itself: the same calls on any kind of node, such as one of sim::TestCluster.
   explicit Server(std::unique_ptr<detail::ServerPort> port, Duration patience);
-  /// Hands leadership over, completes pending work, and stops. No other call may be running.
+  /// Calls stop(), and waits until the node has stopped. No other call may be running.
   ~Server();
   Server(const Server&) = delete;
   Server& operator=(const Server&) = delete;
@@ -102,6 +108,37 @@ class Server {
   /// The same at any level. A function that has begun to run is awaited, also after the deadline.
   template <class Function>
   detail::ReadResult<Function> read(ReadLevel level, Function&& function, Duration deadline = {});
+
+  /// Waits until the result of `query` is true, as a bool or an optional is, and returns that
+  /// result. `query` runs as the function of a linearizable read(), and then again after each batch
+  /// of entries that this node applies, or with a `notifier` only after Notifier::notify(). So it
+  /// must be quick, and can miss a state that later commands of the same batch undo.
+  ///
+  /// Returns the last, false result once `timeout` has passed. The timeout has no maximum. If it is
+  /// zero or negative, the query runs once: its first run always gets at least a second.
+  /// Errors: as read(), if the query could not run before the timeout; the query's own exception;
+  /// and at once `stopped` after stop(), or the error with which the replica has failed.
+  template <class Query>
+  detail::ReadResult<Query> read_when(Query&& query, Duration timeout = forever,
+                                      const Notifier* notifier = nullptr) {
+    return read_when_in(Term{}, query, timeout, notifier);
+  }
+
+  /// Calls `job` on this thread in each term that this node leads, once it has applied all earlier
+  /// entries. Returns after stop(), and throws the replica's error if that fails.
+  ///
+  /// When the term ends, the calls of its Leadership throw, which ends the job. If the job lets a
+  /// temporary Failure escape, it is called again 100 ms later: one for which may_retry() holds,
+  /// timed_out, unknown_outcome or version_too_old. Any other exception reaches the caller.
+  void while_leading(const std::function<void(Leadership&)>& job);
+
+  /// Begins to shut the node down, and returns at once. May be repeated. Calls that only wait end
+  /// now, and new calls fail, both with `stopped`. Leadership is handed over, and commands and
+  /// reads that are under way get up to 5 seconds. Not for a signal handler.
+  void stop();
+
+  /// The clock of this server's deadlines, which is simulated in a sim::TestCluster.
+  std::chrono::steady_clock::time_point now() const;
 
   /// Waits until this node has applied `from`, and returns the commands from there on, of about
   /// `bytes_max` in all. The page may be empty; continue at its `next`. Errors: timed_out (nothing
@@ -153,10 +190,50 @@ class Server {
   Node& node();
 
  private:
+  friend class Leadership;
+
   void run_read(ReadLevel level, Duration deadline, const std::function<void(Index)>& function);
+  /// Unless `term` is 0, these two also end when this node no longer leads in that term.
+  template <class Query>
+  detail::ReadResult<Query> read_when_in(Term term, Query& query, Duration timeout,
+                                         const Notifier* notifier);
+  void run_read_when(Term term, const std::function<bool(Index)>& query, Duration timeout,
+                     const Notifier* notifier);
 
   class Impl;
   std::unique_ptr<Impl> impl_;
+};
+
+/// One term in which this node leads, for the job of Server::while_leading(). Any thread may use it
+/// until the job returns. Once this node no longer leads in that term, the calls throw a Failure:
+/// not_leader, or the reason why the node has stopped. Waits end at once, but a proposal that is in
+/// the log still waits for its outcome.
+///
+/// A leader may take two election timeouts to notice that it is cut off, so for a moment two nodes
+/// may run the job. Only the newer one's proposals succeed.
+class Leadership {
+ public:
+  /// Grows with each new leader, so it is a fencing token for other systems.
+  Term term() const { return term_; }
+
+  /// As those of Server, with this term as ProposeOptions::term.
+  Bytes execute(const Bytes& command) { return propose(command).reply; }
+  Applied propose(const Bytes& command, ProposeOptions options = {});
+
+  /// As Server::read_when().
+  template <class Query>
+  detail::ReadResult<Query> read_when(Query&& query, Duration timeout = forever,
+                                      const Notifier* notifier = nullptr) {
+    return server_.read_when_in(term_, query, timeout, notifier);
+  }
+  void sleep(Duration duration);
+
+ private:
+  friend class Server;
+  Leadership(Server& server, Term term) : server_(server), term_(term) {}
+
+  Server& server_;
+  const Term term_;
 };
 
 template <class Function>
@@ -171,6 +248,20 @@ detail::ReadResult<Function> Server::read(ReadLevel level, Function&& function, 
              [&](Index applied) { value.emplace(detail::call_read(function, applied)); });
     return *std::move(value);
   }
+}
+
+template <class Query>
+detail::ReadResult<Query> Server::read_when_in(Term term, Query& query, Duration timeout,
+                                               const Notifier* notifier) {
+  using Value = detail::ReadResult<Query>;
+  static_assert(!std::is_reference_v<Value>, "return a copy: the machine goes on");
+  static_assert(std::is_constructible_v<bool, Value&>, "return a bool or a std::optional");
+  std::optional<Value> value;
+  const auto holds = [&](Index applied) {
+    return static_cast<bool>(value.emplace(detail::call_read(query, applied)));
+  };
+  run_read_when(term, holds, timeout, notifier);
+  return *std::move(value);
 }
 
 }  // namespace raft

@@ -101,6 +101,7 @@ class TestCluster {
   /// - Each task from spawn() must have ended. Those of spawn_at_each_start() are ended now.
   /// - The nodes' state machines must be equal.
   /// - A fresh state machine that loads a running node's state must have the same digest.
+  /// - Each command must pass Subject::check_command.
   /// - After an upgrade, the earlier release must load a snapshot of the new one.
   ///
   /// Throws any invariant violation, even one that the test has already caught.
@@ -112,6 +113,7 @@ class TestCluster {
   /// partition. While the node is down, calls fail with `stopped`. A write that is under way when
   /// the node dies, or whose deadline passes while the node is paused, fails with unknown_outcome.
   /// Server::group(), Server::node() and Server::backup() are not simulated, and throw.
+  /// After Server::stop() the node goes down once its tasks have returned, until restart().
   Server& node(NodeId id);
   /// The machine of a node that is up. It is destroyed when the node goes down.
   template <class Machine>

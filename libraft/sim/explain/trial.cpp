@@ -76,9 +76,11 @@ class FreshMachine {
   /// Applies the command, and returns the reply that a session would cache for retries.
   Bytes apply(const RecordedCommand& command) {
     result_.steps.push_back({name_, &command});
+    was_called_ = true;
     applied_ = last_command_ = command.index;
     if (command.is_time()) {
-      result_.steps.back().reply = tell_time(command) ? "" : "not called: there is no deadline";
+      was_called_ = tell_time(command);
+      result_.steps.back().reply = was_called_ ? "" : "not called: there is no deadline";
       return {};
     }
     const Bytes& reply = result_.steps.back().reply.emplace(
@@ -127,6 +129,20 @@ class FreshMachine {
 
   std::optional<std::string> check() {
     return call("Subject::check", [&] { return subject_.check(*machine_); });
+  }
+
+  /// Checks the command that this machine has just applied, and `before` has not.
+  std::optional<std::string> check(const RecordedCommand& command, const FreshMachine& before) {
+    if (!was_called_) return std::nullopt;
+    const AppliedEntry entry = command.entry();
+    const Bytes reply = result_.steps.back().reply.value_or(Bytes());
+    try {
+      return call("Subject::check_command", [&] {
+        return subject_.check_command({entry, reply, *before.machine_, *machine_});
+      });
+    } catch (const std::exception& error) {
+      return std::string("Subject::check_command throws: ") + error.what();
+    }
   }
 
   /// Runs Subject::read as the simulated cluster does after applying log index `at`. The index
@@ -182,6 +198,7 @@ class FreshMachine {
   std::unique_ptr<sandbox::Folder> folder_;
   std::unique_ptr<StateMachine> machine_;
   DurableStateMachine* store_ = nullptr;  ///< The same machine, if it is durable.
+  bool was_called_ = false;  ///< The last apply() has called the machine's apply() or on_time().
   Index applied_;
   Index last_command_;  ///< Determines the date. A snapshot may put `applied_` above it.
 };
@@ -215,6 +232,9 @@ class ExampleRun {
     if (example_.route != Route::absent) {
       b_.emplace('B', example_.b_is_earlier, subject_, result_, example_.shares_date).open();
     }
+    if (symptom_ == Symptom::failed_check && subject_.check_command && !a_->is_earlier()) {
+      before_.emplace('A', false, subject_, unreported_, example_.shares_date).open();
+    }
     inspect(b_.has_value());
     for (const RecordedCommand* command : example_.commands) {
       if (!result_.has_failed() && command->index > example_.step_at) take_step();
@@ -235,6 +255,7 @@ class ExampleRun {
     version_ = command.version;
     const Bytes remembered_by_a = a_->apply(command);
     a_->commit();
+    if (before_) check_command(command);
     const bool b_waits =
         example_.route == Route::loads && !has_stepped_ && command.index > example_.b_stops_at;
     if (!b_ || b_waits) return inspect(false);
@@ -316,6 +337,16 @@ class ExampleRun {
     result_.text = *std::move(wrong);
   }
 
+  void check_command(const RecordedCommand& command) {
+    if (std::optional<std::string> wrong = a_->check(command, *before_)) {
+      result_.kind = Kind::failed_check;
+      result_.text = *std::move(wrong);
+    }
+    unreported_.steps.clear();
+    before_->apply(command);
+    before_->commit();
+  }
+
   void compare(Kind kind, const Bytes& first, const Bytes& second) {
     if (symptom_ != Symptom::difference || result_.has_failed() || first == second) return;
     result_.kind = kind;
@@ -339,18 +370,20 @@ class ExampleRun {
   TrialResult result_;
   std::optional<FreshMachine> a_;
   std::optional<FreshMachine> b_;
-  Index last_;              ///< The index of the last command applied.
-  ClusterVersion version_;  ///< Of that command.
+  TrialResult unreported_;              ///< The steps of `before_`.
+  std::optional<FreshMachine> before_;  ///< Follows A by one command, for Subject::check_command.
+  Index last_;                          ///< The index of the last command applied.
+  ClusterVersion version_;              ///< Of that command.
   bool has_stepped_ = false;
 };
 
-/// Replays the transcript on a fresh machine and runs Subject::check after every command. Returns
-/// the message of the first failed check, and records its log index in `transcript`.
+/// Replays the transcript on a fresh machine and runs the subject's checks after every command.
+/// Returns the message of the first failed check, and records its log index in `transcript`.
 ///
-/// This covers states that the simulated cluster leaves unchecked when a durable machine commits
-/// several commands at once.
+/// Subject::check_command runs only here. For Subject::check, this covers states that the simulated
+/// cluster leaves unchecked when a durable machine commits several commands at once.
 std::optional<std::string> check_each_command(Transcript& transcript, const Subject& subject) {
-  if (!subject.durable_machine || !subject.check) return std::nullopt;
+  if (!subject.check_command && !(subject.durable_machine && subject.check)) return std::nullopt;
   const Example all = example_of_all(transcript);
   const TrialResult result = run_trial(all, Symptom::failed_check, subject);
   if (!result.has_failed()) return std::nullopt;

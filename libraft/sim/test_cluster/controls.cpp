@@ -74,6 +74,16 @@ void Controls::shut_down(NodeId id) {
   world_.wind_down(id, detail::stop_grace);
 }
 
+void Controls::stop(NodeId id) {
+  Control& control = nodes_.at(id);
+  if (control.state == State::down) return;
+  revive(id);
+  tell(id, by_test, "stop");
+  control.state = State::down;
+  control.cause = by_test;
+  world_.wind_down(id, detail::stop_grace);
+}
+
 void Controls::revive(NodeId id) {
   Control& control = nodes_.at(id);
   const State before = std::exchange(control.state, State::running);

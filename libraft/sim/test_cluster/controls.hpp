@@ -45,6 +45,8 @@ class Controls {
   void pause(NodeId id, Cause cause);
   /// Begins a clean shutdown of a running node, as the destructor of a Server does.
   void shut_down(NodeId id);
+  /// The same for Server::stop(), after which the node's tasks go on. Ignores a node that is down.
+  void stop(NodeId id);
   /// Resumes the node if it is paused, or starts it if it is down.
   void revive(NodeId id);
   /// Makes the node take a snapshot and compact its log. Its replica must be running.

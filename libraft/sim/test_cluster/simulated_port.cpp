@@ -22,11 +22,13 @@ constexpr Duration last_attempts = std::chrono::milliseconds(50);
 
 class SimulatedPort final : public detail::ServerPort {
  public:
-  SimulatedPort(World& world, Calls& calls, Tasks& tasks, Story& story, NodeId id)
-      : world_(world), calls_(calls), tasks_(tasks), story_(story), id_(id) {}
+  SimulatedPort(World& world, Calls& calls, Tasks& tasks, Story& story, Controls& controls,
+                NodeId id)
+      : world_(world), calls_(calls), tasks_(tasks), story_(story), controls_(controls), id_(id) {}
 
   Time now() const override { return Time(time_on(world_, id_)); }
   void sleep(Duration duration) override { tasks_.sleep(duration); }
+  void wait(detail::Latch& latch, Time until) override;
   bool is_own_thread() const override { return tasks_.is_within_step(); }
   SessionPool new_sessions() override {
     return SessionPool(std::to_string(world_.profile().seed) + "/" + to_string(id_));
@@ -44,6 +46,12 @@ class SimulatedPort final : public detail::ServerPort {
   Result<void> add_member(const Member& member, Time until) override;
   Result<void> change_membership(const MembershipChange& change, Time until) override;
   Result<void> transfer_leadership(NodeId target, Time until) override;
+
+  void start_read(ReadLevel level, Time until, std::function<void(Index)> function,
+                  Done<void> done) override;
+  void start_await_applied(Index index, Done<Index> done) override;
+  void start_await_leadership_end(Term term, Done<void> done) override;
+  void start_stop() override { controls_.stop(id_); }
 
   Status status(Duration wait) override;
   std::vector<TransportStatus::Peer> peers() override;
@@ -68,6 +76,10 @@ class SimulatedPort final : public detail::ServerPort {
                      const std::function<std::string()>& details = {});
   template <class Value>
   Result<Value> answer_of(const char* what, Kind kind, Time until, const Start<Value>& start);
+  /// Submits a request without waiting. `answer` is called once, also if the node goes down.
+  template <class Value>
+  void submit(const char* what, Kind kind, const Start<Value>& start, const Answer<Value>& answer);
+  Start<void> reading(ReadLevel level, Time until, std::function<void(Index)> function);
   /// Runs a function on the node's loop, once the node's clock shows `until`.
   void at(Time until, GroupLife& life, std::function<void()> function);
   /// Adds a deadline to a replica request that has no deadline parameter. `start` submits the
@@ -78,6 +90,9 @@ class SimulatedPort final : public detail::ServerPort {
   std::optional<Error> await_replica(Time until);
   Result<Introduction> introduce(const std::string& address, Time until);
   Error down() const { return {Errc::stopped, node_name(id_) + " is down"}; }
+  static Error not_started() {
+    return {Errc::no_leader, "waiting for other nodes", raft::Cause::not_started};
+  }
   static Failure not_simulated(const std::string& call) {
     return Failure({Errc::invalid_argument, "a simulated Server has no " + call});
   }
@@ -86,6 +101,7 @@ class SimulatedPort final : public detail::ServerPort {
   Calls& calls_;
   Tasks& tasks_;
   Story& story_;
+  Controls& controls_;
   const NodeId id_;
   std::uint64_t last_request_ = 0;
 };
@@ -134,15 +150,7 @@ Result<Value> SimulatedPort::answer_of(const char* what, Kind kind, Time until,
   tasks_.sleep({});
   if (auto refusal = await_replica(until)) return *std::move(refusal);
   const auto answer = std::make_shared<std::optional<Result<Value>>>();
-  const std::uint64_t number = calls_.begin(id_, what, [this, kind, answer] {
-    *answer = Error{kind == Kind::write ? Errc::unknown_outcome : Errc::stopped, down().detail};
-  });
-  world_.on_node(id_, Duration{0}, [this, start, number, answer] {
-    start(*world_.node(id_).process->group({}),
-          [this, number, answer](const Result<Value>& result) {
-            if (calls_.answered(number)) *answer = result;
-          });
-  });
+  submit<Value>(what, kind, start, [answer](const Result<Value>& result) { *answer = result; });
   // Normally the node enforces the deadline. A paused node cannot, so time the call out here
   // instead.
   if (!tasks_.wait_for([&] { return answer->has_value(); }, time_until(until), id_)) {
@@ -150,6 +158,29 @@ Result<Value> SimulatedPort::answer_of(const char* what, Kind kind, Time until,
   }
   const Errc silence = kind == Kind::write ? Errc::unknown_outcome : Errc::timed_out;
   return answer->value_or(Error{silence, node_name(id_) + " is paused"});
+}
+
+template <class Value>
+void SimulatedPort::submit(const char* what, Kind kind, const Start<Value>& start,
+                           const Answer<Value>& answer) {
+  if (!world_.is_up(id_)) return answer(down());
+  if (world_.replica(id_) == nullptr) return answer(not_started());
+  const std::uint64_t number = calls_.begin(id_, what, [this, kind, answer] {
+    answer(Error{kind == Kind::write ? Errc::unknown_outcome : Errc::stopped, down().detail});
+  });
+  world_.on_node(id_, Duration{0}, [this, start, number, answer] {
+    start(*world_.node(id_).process->group({}),
+          [this, number, answer](const Result<Value>& result) {
+            if (calls_.answered(number)) answer(result);
+          });
+  });
+}
+
+void SimulatedPort::wait(detail::Latch& latch, Time until) {
+  // A task may not wait while its stack is being unwound, and the Server has no result to return.
+  if (!tasks_.may_act()) tasks_.abandon_caller();
+  tasks_.sleep(world_.is_up(id_) ? Duration{0} : refusal_time);
+  tasks_.wait_for([&] { return latch.is_set(); }, time_until(until), id_);
 }
 
 void SimulatedPort::at(Time until, GroupLife& life, std::function<void()> function) {
@@ -175,7 +206,7 @@ Result<Value> SimulatedPort::cancellable(const char* what, Kind kind, Time until
 std::optional<Error> SimulatedPort::await_replica(Time until) {
   const auto waits = [this] { return world_.is_up(id_) && world_.replica(id_) == nullptr; };
   if (waits() && !tasks_.wait_for([&] { return !waits(); }, time_until(until), id_)) {
-    return Error{Errc::no_leader, "waiting for other nodes", raft::Cause::not_started};
+    return not_started();
   }
   if (world_.is_up(id_)) return std::nullopt;
   tasks_.sleep(refusal_time);
@@ -220,16 +251,24 @@ Result<void> SimulatedPort::read(ReadLevel level, Time until,
   // `function` refers to the caller's objects, so it must not run after this call has returned. The
   // request therefore holds only a weak pointer to it.
   const auto wanted = std::make_shared<std::function<void(Index)>>(function);
-  const auto start = [this, level, until, wanted = std::weak_ptr(wanted)](
-                         GroupLife& life, const Answer<void>& answer) {
+  const auto run = [wanted = std::weak_ptr(wanted)](Index applied) {
+    const auto present = wanted.lock();
+    if (present && *present) (*present)(applied);
+  };
+  return call<void>("read", Kind::read, until, reading(level, until, run));
+}
+
+SimulatedPort::Start<void> SimulatedPort::reading(ReadLevel level, Time until,
+                                                  std::function<void(Index)> function) {
+  return [this, level, until, function = std::move(function)](GroupLife& life,
+                                                              const Answer<void>& answer) {
     const bool is_stale = level == ReadLevel::stale;
     const Checkers::ReadToken token = world_.checkers().read_invoked();
     life.stale_reads += is_stale ? 1 : 0;
-    const auto run = [this, &life, is_stale, token, wanted](Index granted) {
+    const auto run = [this, &life, is_stale, token, function](Index granted) {
       life.is_read();
       if (!is_stale) world_.checkers().read_served(id_, token, life.observed().applied(), granted);
-      const auto present = wanted.lock();
-      if (present && *present) (*present)(life.replica()->index_of_read());
+      function(life.replica()->index_of_read());
     };
     life.replica()->read(level, Instant(until.time_since_epoch()), run,
                          [&life, is_stale, answer](const Result<void>& result) {
@@ -237,7 +276,28 @@ Result<void> SimulatedPort::read(ReadLevel level, Time until,
                            answer(result);
                          });
   };
-  return call<void>("read", Kind::read, until, start);
+}
+
+void SimulatedPort::start_read(ReadLevel level, Time until, std::function<void(Index)> function,
+                               Done<void> done) {
+  submit<void>("read_when", Kind::read, reading(level, until, std::move(function)), done);
+}
+
+void SimulatedPort::start_await_applied(Index index, Done<Index> done) {
+  const auto start = [index](GroupLife& life, const Answer<Index>& answer) {
+    replica::Replica& replica = *life.replica();
+    replica.await_applied(index, [&replica, answer](const Result<void>& result) {
+      answer(result ? Result<Index>(replica.core().applied_index()) : result.error());
+    });
+  };
+  submit<Index>("await_applied", Kind::read, start, done);
+}
+
+void SimulatedPort::start_await_leadership_end(Term term, Done<void> done) {
+  const auto start = [term](GroupLife& life, const Answer<void>& answer) {
+    life.replica()->await_leadership_end(term, answer);
+  };
+  submit<void>("await_leadership_end", Kind::read, start, done);
 }
 
 Result<LogPage> SimulatedPort::read_log(Index from, std::size_t bytes_max, Time until) {
@@ -346,8 +406,8 @@ std::vector<TransportStatus::Peer> SimulatedPort::peers() {
 }  // namespace
 
 std::unique_ptr<detail::ServerPort> simulated_port(World& world, Calls& calls, Tasks& tasks,
-                                                   Story& story, NodeId node) {
-  return std::make_unique<SimulatedPort>(world, calls, tasks, story, node);
+                                                   Story& story, Controls& controls, NodeId node) {
+  return std::make_unique<SimulatedPort>(world, calls, tasks, story, controls, node);
 }
 
 }  // namespace raft::sim

@@ -108,6 +108,10 @@ void Tasks::end_all() {
   unwind_ending();
 }
 
+bool Tasks::has_any_on(NodeId node) const {
+  return std::ranges::any_of(tasks_, [&](const Entry& task) { return task.node == node; });
+}
+
 void Tasks::unwind_ending() {
   Entry* const caller = current_;
   tasks_.remove_if([&](Entry& task) {

@@ -39,6 +39,7 @@ class Tasks {
   /// Unwinds the node's tasks. If the caller is one of them, it ends at its next wait.
   void end_on(NodeId node);
   void end_all();
+  bool has_any_on(NodeId node) const;
   /// After this call, acting on the cluster or waiting throws.
   void close() { is_closed_ = true; }
   bool is_closed() const { return is_closed_; }

@@ -155,6 +155,7 @@ TestCluster::Impl::Impl(Subject given, std::uint64_t seed, const TestOptions& ch
   replica::check(world.profile().group).value();
   world.steps_max = ~std::uint64_t{0};
   world.shows_commands = true;
+  world.is_in_use = [this](NodeId id) { return tasks.has_any_on(id); };
   world.jobs().are_prompt = true;
   world.network().retransmit();
   if (options.timeline != nullptr) world.timeline = &timeline;
@@ -187,7 +188,8 @@ void TestCluster::Impl::found() {
 NodeId TestCluster::Impl::add_server(bool is_earlier) {
   const NodeId id = world.add();
   world.node(id).old_since = is_earlier ? std::optional(world.now()) : std::nullopt;
-  servers.try_emplace(id, simulated_port(world, calls, tasks, story, id), options.patience);
+  servers.try_emplace(id, simulated_port(world, calls, tasks, story, controls, id),
+                      options.patience);
   return id;
 }
 
@@ -245,6 +247,7 @@ bool TestCluster::Impl::shut_down(NodeId id) {
     controls.revive(id);
     controls.shut_down(id);
   }
+  tasks.end_on(id);  // They may have outlasted Server::stop().
   const Node& node = world.node(id);
   const std::uint64_t life = node.lives;
   if (node.process) tasks.wait([&] { return !node.process || node.lives != life; });

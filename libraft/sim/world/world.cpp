@@ -235,7 +235,8 @@ void World::schedule_tick(NodeId id, bool is_first) {
       effects_.hit(Fault::clock_jump);
     }
     node.process->tick();
-    if (node.disk->faults().is_powered() && node.process->host().may_close()) return stop(id);
+    const bool may_close = node.disk->faults().is_powered() && node.process->host().may_close();
+    if (may_close && !(is_in_use && is_in_use(id))) return stop(id);
     schedule_tick(id, false);
   });
 }

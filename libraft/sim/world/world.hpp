@@ -135,6 +135,8 @@ class World {
   NodeId leader(GroupId group = {}) const;
   /// Called after a process has ended: its pending calls get no answer.
   std::function<void(NodeId)> life_ended;
+  /// Optional: a process that has wound down does not end while this holds for its node.
+  std::function<bool(NodeId)> is_in_use;
 
   // --- reports ---
   /// As Checkers::violated() of that group.

@@ -1,6 +1,7 @@
 // The node of a Server outside simulations: a Node with one Group, on a thread of its own.
 #include <libraft/server.hpp>
 
+#include <atomic>
 #include <boost/asio/executor_work_guard.hpp>
 #include <boost/asio/io_context.hpp>
 #include <boost/asio/post.hpp>
@@ -73,6 +74,7 @@ class RealPort final : public detail::ServerPort {
 
   Time now() const override { return Time::clock::now(); }
   void sleep(Duration duration) override { std::this_thread::sleep_for(duration); }
+  void wait(detail::Latch& latch, Time until) override { latch.wait_until(until); }
   bool is_own_thread() const override {
     return work_.get_executor().running_in_this_thread() || node_->is_worker_thread();
   }
@@ -113,6 +115,14 @@ class RealPort final : public detail::ServerPort {
         until, [&](auto token) { group_->async_transfer_leadership(target, std::move(token)); });
   }
 
+  void start_read(ReadLevel level, Time until, std::function<void(Index)> function,
+                  Done<void> done) override;
+  void start_await_applied(Index index, Done<Index> done) override;
+  void start_await_leadership_end(Term term, Done<void> done) override {
+    group_->async_await_leadership_end(term, as_result(std::move(done)));
+  }
+  void start_stop() override;
+
   Status status(Duration wait) override;
   std::vector<TransportStatus::Peer> peers() override { return node_->transport_status().peers; }
   std::string address() override { return node_->address(); }
@@ -132,6 +142,9 @@ class RealPort final : public detail::ServerPort {
 
   util::Mutex backups_;  // Two backups to one path would share their temporary file.
 
+  std::atomic<bool> is_stopping_{false};
+  detail::Latch has_stopped_;
+
   std::thread thread_;
 };
 
@@ -144,9 +157,20 @@ RealPort::RealPort(ServerOptions options, StateMachine& machine) {
 
 RealPort::~RealPort() {
   control_socket_.reset();
-  node_->async_stop(detail::stop_grace, as_result(asio::use_future)).wait();
+  start_stop();
+  has_stopped_.wait_until(Time::max());
   work_.reset();
   thread_.join();
+}
+
+void RealPort::start_stop() {
+  if (is_stopping_.exchange(true)) return;
+  const auto stop = [this] {
+    node_->async_stop(detail::stop_grace,
+                      [this](boost::system::error_code) { has_stopped_.set(); });
+  };
+  // The state machine may be the caller, and the replica must not stop in the middle of its call.
+  is_own_thread() ? asio::post(node_->executor(), stop) : stop();
 }
 
 template <class Value, class Start>
@@ -169,6 +193,25 @@ Result<void> RealPort::read(ReadLevel level, Time until,
   const Result<bool> done =
       group_->async_read(level, deadline, run, as_result(asio::use_future)).get();
   return done ? Result<void>() : done.error();
+}
+
+void RealPort::start_read(ReadLevel level, Time until, std::function<void(Index)> function,
+                          Done<void> done) {
+  auto run = [function = std::move(function)](Index applied) {
+    function(applied);
+    return true;
+  };
+  group_->async_read(level, time_until(until), std::move(run),
+                     as_result([done = std::move(done)](const Result<bool>& read) {
+                       done(read ? Result<void>() : read.error());
+                     }));
+}
+
+void RealPort::start_await_applied(Index index, Done<Index> done) {
+  Done<void> reached = [this, done = std::move(done)](const Result<void>& result) {
+    done(result ? Result<Index>(group_->status().applied) : result.error());
+  };
+  group_->async_await_applied(index, as_result(std::move(reached)));
 }
 
 Result<Index> RealPort::backup(const std::string& path, Time until) {

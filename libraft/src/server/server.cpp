@@ -2,11 +2,13 @@
 
 #include <chrono>
 #include <exception>
+#include <optional>
 #include <string>
 #include <utility>
 
 #include <libraft/session_pool.hpp>
 #include "server/port.hpp"
+#include "server/waits.hpp"
 #include "util/mutex.hpp"
 
 namespace raft {
@@ -43,7 +45,10 @@ void detail::check_patience(Duration patience) {
 class Server::Impl {
  public:
   Impl(std::unique_ptr<detail::ServerPort> port, Duration patience)
-      : patience_(patience), sessions_(port->new_sessions()), port_(std::move(port)) {}
+      : patience_(patience),
+        sessions_(port->new_sessions()),
+        waits_(*port),
+        port_(std::move(port)) {}
 
   /// Checks that the calling thread may block, and returns the call's absolute deadline.
   Time begin_call(Duration deadline);
@@ -64,6 +69,7 @@ class Server::Impl {
   void add(const Member& member, Duration deadline);
   Status status() { return port_->status(patience_); }
   detail::ServerPort& port() { return *port_; }
+  detail::Waits& waits() { return waits_; }
 
  private:
   Result<Applied> propose_in_own_session(const Bytes& command, ProposeOptions options);
@@ -73,6 +79,8 @@ class Server::Impl {
 
   util::Mutex mutex_;
   SessionPool sessions_ RAFT_GUARDED_BY(mutex_);
+
+  detail::Waits waits_;
 
   /// Declared last, because its destructor completes the pending calls, which use all of the above.
   const std::unique_ptr<detail::ServerPort> port_;
@@ -233,6 +241,42 @@ void Server::run_read(ReadLevel level, Duration deadline,
   if (thrown) std::rethrow_exception(thrown);
 }
 
+void Server::run_read_when(Term term, const std::function<bool(Index)>& query, Duration timeout,
+                           const Notifier* notifier) {
+  impl_->begin_call({});
+  impl_->value_of(impl_->waits().read_when(term, query, timeout, notifier));
+}
+
+void Server::while_leading(const std::function<void(Leadership&)>& job) {
+  impl_->begin_call({});
+  if (!job) throw invalid("while_leading() needs a function");
+  while (true) {
+    Result<Term> term = impl_->waits().await_leadership();
+    if (!term && term.code() == Errc::stopped) {
+      // A replica that has failed may refuse with `stopped` too.
+      const std::optional<Error> failure = status().failure;
+      if (!failure || failure->code == Errc::stopped) return;
+    }
+    Leadership leadership(*this, impl_->value_of(std::move(term)));
+    Duration pause = forever;
+    try {
+      job(leadership);
+    } catch (const Failure& failure) {
+      if (!detail::is_temporary(failure.code()) && failure.code() != Errc::stopped) throw;
+      pause = detail::wait_retry_pause;
+    }
+    static_cast<void>(impl_->waits().sleep(leadership.term(), pause));  // It ends with the term.
+  }
+}
+
+void Server::stop() {
+  // In this order, a wait that begins too late for end_all() is refused by the node.
+  impl_->port().start_stop();
+  impl_->waits().end_all({Errc::stopped, {}});
+}
+
+Time Server::now() const { return impl_->port().now(); }
+
 LogPage Server::read_log(Index from, std::size_t bytes_max, Duration deadline) {
   return impl_->call(deadline,
                      [&](auto& port, Time until) { return port.read_log(from, bytes_max, until); });
@@ -288,5 +332,18 @@ Index Server::backup(const std::string& path, Duration deadline) {
 
 Group& Server::group() { return impl_->port().group(); }
 Node& Server::node() { return impl_->port().node(); }
+
+// --- the public Leadership class ---
+
+Applied Leadership::propose(const Bytes& command, ProposeOptions options) {
+  options.term = term_;
+  return server_.propose(command, options);
+}
+
+void Leadership::sleep(Duration duration) {
+  Server::Impl& server = *server_.impl_;
+  server.begin_call({});
+  server.value_of(server.waits().sleep(term_, duration));
+}
 
 }  // namespace raft

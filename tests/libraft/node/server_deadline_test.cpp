@@ -32,6 +32,11 @@ class RestoringPort final : public detail::ServerPort {
   Result<LoggedMembership> await_membership(Index, Time) override { unused(); }
   Result<void> add_member(const Member&, Time) override { unused(); }
   Result<void> transfer_leadership(NodeId, Time) override { unused(); }
+  void wait(detail::Latch&, Time) override { unused(); }
+  void start_read(ReadLevel, Time, std::function<void(Index)>, Done<void>) override { unused(); }
+  void start_await_applied(Index, Done<Index>) override { unused(); }
+  void start_await_leadership_end(Term, Done<void>) override { unused(); }
+  void start_stop() override { unused(); }
   Status status(Duration) override { return {}; }
   std::vector<TransportStatus::Peer> peers() override { return {}; }
   std::string address() override { unused(); }

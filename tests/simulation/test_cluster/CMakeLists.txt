@@ -1,5 +1,5 @@
-set(cases actions_test.cpp applications_test.cpp deadlines_test.cpp failures_test.cpp
-  faults_test.cpp reports_test.cpp tasks_test.cpp)
+set(cases actions_test.cpp applications_test.cpp command_check_test.cpp deadlines_test.cpp
+  failures_test.cpp faults_test.cpp reports_test.cpp tasks_test.cpp waiting_test.cpp)
 raft_test_program(test_cluster_test SOURCES ${cases} USES libraft::sim)
 
 if(LIBRAFT_SANITIZE)
