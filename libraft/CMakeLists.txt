@@ -20,8 +20,8 @@ function(raft_layer name)
   endif()
 endfunction()
 
-foreach(folder util protocol core transport storage legacy replica server transport/tcp node/control
-               node)
+foreach(folder util protocol core transport storage legacy replica server typed transport/tcp
+               node/control node)
   add_subdirectory(src/${folder})
 endforeach()
 add_subdirectory(sim/sandbox)
@@ -65,11 +65,11 @@ target_include_directories(libraft_core INTERFACE
 
 # The simulator, for the tests of a user's own machine.
 raft_archive(sim raft-cpp-sim
-  LAYERS util protocol core wire storage replica server sandbox checkers sim)
+  LAYERS util protocol core wire storage replica server typed sandbox checkers sim)
 
 # The whole library. Debian has a C library named libraft, hence the name of the file.
 raft_archive(raft raft-cpp
-  LAYERS util protocol core wire storage rocks legacy replica server net control node)
+  LAYERS util protocol core wire storage rocks legacy replica server typed net control node)
 target_link_libraries(libraft_raft INTERFACE
   libraft::boost OpenSSL::SSL libraft::rocksdb Threads::Threads)
 

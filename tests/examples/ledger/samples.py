@@ -1,5 +1,5 @@
 #!/usr/bin/env -S python3 -B
-"""Reports each sample in three pages of the library's manual that differs from its example.
+"""Reports each sample in four pages of the library's manual that differs from its example.
 
 A sample's first line is a comment with the name of its file. Indentation does not count, and a
 line `// ...` or `# ...` stands for any lines in between.
@@ -25,7 +25,7 @@ def is_quotation(sample: str) -> bool:
 
 def main() -> int:
     faults = []
-    for page in ("guide.md", "simulator.md", "existing-server.md"):
+    for page in ("guide.md", "simulator.md", "existing-server.md", "work-queue.md"):
         text = (ROOT / "docs/library" / page).read_text()
         samples = re.findall(r"^```(?:cpp|cmake)\n(.*?)^```$", text, re.M | re.S)
         faults += [] if samples else [f"{page} has no samples"]

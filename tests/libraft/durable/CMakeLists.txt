@@ -24,11 +24,3 @@ find_program(python python3 REQUIRED)
 raft_register(durable_example
   COMMAND ${python} -B ${CMAKE_CURRENT_SOURCE_DIR}/rocksdb_example.py $<TARGET_FILE:rocksdb_node>)
 raft_register(durable_example_simulated COMMAND simulate_rocksdb 1..12)
-
-add_executable(map_node EXCLUDE_FROM_ALL ${PROJECT_SOURCE_DIR}/libraft/examples/map_node.cpp)
-target_link_libraries(map_node PRIVATE libraft::raft libraft_flags test_flags)
-add_executable(simulate_map EXCLUDE_FROM_ALL ${PROJECT_SOURCE_DIR}/libraft/examples/simulate_map.cpp)
-target_link_libraries(simulate_map PRIVATE libraft::sim libraft::raft libraft_flags test_flags)
-raft_register(durable_map_example
-  COMMAND ${python} -B ${CMAKE_CURRENT_SOURCE_DIR}/map_example.py $<TARGET_FILE:map_node>)
-raft_register(durable_map_simulated COMMAND simulate_map 1..6)

@@ -31,6 +31,7 @@ const Layers& layers() {
       {"transport/tcp", {"util", "protocol", "transport"}},
       {"replica", {"util", "protocol", "core", "storage"}},
       {"server", {"util"}},
+      {"typed", {"util"}},
       {"node/control", {"util", "storage", "transport"}},
       {"node",
        {"util", "protocol", "core", "storage", "storage/rocks", "legacy", "transport",
@@ -69,7 +70,7 @@ bool is_nondeterministic(std::string_view header) {
 
 // The layers that the simulator runs as they are: no threads, no clock, no chance.
 bool is_simulated(std::string_view layer) {
-  static const Names names = {"protocol", "core", "transport", "replica", "sim"};
+  static const Names names = {"protocol", "core", "transport", "replica", "typed", "sim"};
   return names.contains(layer);
 }
 
@@ -84,9 +85,10 @@ std::optional<std::string> why_not_public(const fs::path& file, std::string_view
   static const Names of_node = {"node.hpp", "completion.hpp", "operations.hpp"};
   if (header.starts_with("boost/asio/") && of_node.contains(file.filename().native())) return {};
   if (header.starts_with("boost/system/") && file.filename() == "error_code.hpp") return {};
+  if (header.starts_with("boost/describe/") && file.filename() == "reflection.hpp") return {};
   if (boost)
-    return "of the public headers only node.hpp and its parts know Asio, and error_code.hpp "
-           "Boost.System";
+    return "of the public headers only node.hpp and its parts know Asio, error_code.hpp "
+           "Boost.System, and reflection.hpp Boost.Describe";
   if (header.starts_with("rocksdb/")) return "no public header includes RocksDB";
   if (header.find('/') != header.npos && !header.starts_with("libraft/")) {
     return "public headers include the standard library and each other";

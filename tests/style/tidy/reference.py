@@ -10,6 +10,8 @@ HEADERS = ROOT / "libraft/include/libraft"
 # The page lists the calls of these headers, and only names the others.
 LISTED = ("server", "node", "options", "offline", "file_snapshot", "session_pool", "sim",
           "metrics")
+# These calls still work, but the manual teaches another way.
+UNLISTED = {"execute_at_version"}
 FREE = "Functions"  # The section of what belongs to no class.
 
 Call = tuple[str, str]  # The section and the name.
@@ -39,7 +41,8 @@ def main() -> int:
     page = (ROOT / "docs/library/reference.md").read_text()
     errc = (HEADERS / "error.hpp").read_text().split("enum class Errc")[1].split("};")[0]
     codes = re.findall(r"^  (\w+)(?: = 1)?, +///<", errc, re.M)
-    declared = [found for header in LISTED for found in calls_of(header)]
+    declared = [found for header in LISTED for found in calls_of(header)
+                if found[0][1] not in UNLISTED]
     if len(declared) < 60 or len(codes) < 20:
         sys.exit("the headers were not understood")
 
