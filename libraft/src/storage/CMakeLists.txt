@@ -40,10 +40,12 @@ raft_layer(rocks TOGETHER
     rocks/wal_files.cpp
     rocks/wal_tail.cpp
     ../map/rocks/disk_map.cpp
+    ../map/rocks/gaps.cpp
     ../map/rocks/map_database.cpp
     ../map/rocks/map_folder.cpp
     ../map/rocks/rocks_splitter.cpp
     ../map/rocks/rocks_tables.cpp
+    ../map/rocks/space_reclaimer.cpp
   USES raft_storage raft_util libraft::rocksdb Threads::Threads)
 # g++ takes a file that is read with others for a header, whose classes must not keep local types.
 set_source_files_properties(rocks/manifest_summary.cpp rocks/rocks_engine.cpp

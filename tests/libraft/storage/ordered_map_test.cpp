@@ -2,8 +2,10 @@
 #include <libraft/ordered_map.hpp>
 
 #include <algorithm>
+#include <atomic>
 #include <catch2/catch.hpp>
 #include <map>
+#include <thread>
 
 #include <rocksdb/perf_context.h>
 
@@ -338,6 +340,56 @@ TEST_CASE("walks pass over an erased key about once, also beside writes", "[stor
   under.map->walk({"p"}, [&](BytesView, BytesView) { return ++visits > 0; });
   CHECK(visits == 50);
   CHECK(rocksdb::get_perf_context()->internal_delete_skipped_count < 2 * keys);
+}
+
+// Catches a queue whose front costs as much as all its earlier items.
+TEST_CASE("a look at the front of a prefix passes over no erased key twice", "[storage][map]") {
+  constexpr std::uint64_t queues = 50;
+  const bool is_reader = GENERATE(false, true);
+  const auto prefix = [](std::uint64_t item) { return "q" + std::to_string(item % queues) + "/"; };
+  const auto name = [&](std::uint64_t item) { return prefix(item) + std::to_string(1000 + item); };
+  UnderTest under(true);
+  rocksdb::SetPerfLevel(rocksdb::kEnableCount);
+  rocksdb::get_perf_context()->Reset();
+  constexpr std::uint64_t items = 40 * queues;
+  for (std::uint64_t item = 0; item < items; ++item) {
+    under.put(name(item), "");
+    under.settle();
+    const Bytes queue = prefix(item);
+    Bytes front;
+    const auto first = [&](BytesView key, BytesView) { return (front = key).empty(); };
+    is_reader ? under.map->scan({queue}, first).value() : under.map->walk({queue}, first);
+    REQUIRE(front == name(item));
+    under.erase(front);
+  }
+  CHECK(rocksdb::get_perf_context()->internal_delete_skipped_count < 3 * items);
+}
+
+// Catches a reader that skips a key of its own snapshot, for which the writer has made a gap.
+TEST_CASE("a scan beside commits sees each commit whole", "[storage][map]") {
+  UnderTest under(true);
+  under.put("p500", "");
+  under.settle();
+  std::atomic<bool> is_done = false;
+  std::thread writer([&] {
+    Random random(7);
+    Bytes present = "p500";
+    for (int round = 0; round < 3000; ++round) {
+      under.map->erase(present);
+      present = "p" + std::to_string(100 + random.below(900));
+      under.map->put(present, "").value();
+      under.durable->commit(Index{100}, {}).value();
+    }
+    is_done = true;
+  });
+  int wrong_scans = 0;
+  while (!is_done) {
+    int keys = 0;
+    under.map->scan({"p"}, [&](BytesView, BytesView) { return ++keys > 0; }).value();
+    wrong_scans += keys != 1 ? 1 : 0;
+  }
+  writer.join();
+  CHECK(wrong_scans == 0);
 }
 
 // Catches a range that stays slow to walk because it was once empty.

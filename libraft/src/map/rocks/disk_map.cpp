@@ -20,6 +20,7 @@
 #include "map/btree/limits.hpp"
 #include "map/rocks/map_database.hpp"
 #include "map/rocks/rocks_tables.hpp"
+#include "map/rocks/space_reclaimer.hpp"
 #include "util/shared_mutex.hpp"
 
 namespace raft {
@@ -140,7 +141,10 @@ class DiskMap final : public DurableMap {
     return {};
   }
 
-  void erase(BytesView key) override { fail(staged_.erase(key_.assign(generation_).append(key))); }
+  void erase(BytesView key) override {
+    ++erased_;
+    fail(staged_.erase(key_.assign(generation_).append(key)));
+  }
 
   void walk(const Range& range, const Visitor& visit) override {
     fail(visit_all(MapScan(*database_, generation_, range, nullptr, &staged_), visit));
@@ -152,7 +156,12 @@ class DiskMap final : public DurableMap {
     rocksdb::WriteBatchWithIndex& batch = staged_.batch();
     batch.SetSavePoint();
     auto written = database_->result_of(add_records(applied, meta, batch));
-    if (written) written = database_->write(*batch.GetWriteBatch());
+    if (written) {
+      readers_gaps_.begin_write(*batch.GetWriteBatch());
+      written = database_->write(*batch.GetWriteBatch());
+      readers_gaps_.end_write(*batch.GetWriteBatch(), written.has_value());
+    }
+    reclaimer_.committed(written ? std::exchange(erased_, 0) : 0);
     if (!written) {
       batch.RollbackToSavePoint().PermitUncheckedError();
       return written;
@@ -196,8 +205,11 @@ class DiskMap final : public DurableMap {
       const std::shared_lock lock(mutex_);
       if (is_quarantined_) return set_aside();
       hold = database_->hold();
+      std::optional<storage::SharedGaps::Search> search;
+      if (!range.descending) search.emplace(readers_gaps_, storage::start_of(generation_, range));
       if (range.before) moment.emplace(database_->get());
-      at.emplace(*database_, generation_, range, moment ? moment->snapshot() : nullptr);
+      at.emplace(*database_, generation_, range, moment ? moment->snapshot() : nullptr, nullptr,
+                 search ? &*search : nullptr);
       if (moment) {
         const Result<bool> goes_on = look_up(*range.before, moment->snapshot(), Reach::disk, visit);
         if (!goes_on) return goes_on.error();
@@ -386,6 +398,7 @@ class DiskMap final : public DurableMap {
       if (auto written = write(); !written) return written;
       generation_ = generation;
       is_quarantined_ = false;
+      readers_gaps_.clear();
     }
     found_.Reset();
     staged_.clear();
@@ -412,12 +425,15 @@ class DiskMap final : public DurableMap {
   mutable util::SharedMutex mutex_;
   BytesView generation_;
   bool is_quarantined_ = false;
+  mutable storage::SharedGaps readers_gaps_;
 
   // The writer's own.
   storage::StagedChanges staged_;
   std::optional<Error> failure_;  // The first one since the last commit or replacement.
   Bytes key_;                     // A buffer for a key with its generation.
   rocksdb::PinnableSlice found_;  // What find() has returned last.
+  std::uint64_t erased_ = 0;      // Since the last commit.
+  storage::SpaceReclaimer reclaimer_{*database_};
 
   std::atomic<std::uint64_t> applied_;
 };

@@ -533,6 +533,18 @@ Result<void> MapDatabase::check_space() const {
   return Error{Errc::storage_full, path_ + ": the rest of the disk is the log's"};
 }
 
+bool MapDatabase::is_short_of_space() const {
+  const std::shared_lock hold(gate_, std::try_to_lock);
+  return hold && free_bytes(folder_.pinned()) < low_space_bytes;
+}
+
+std::uint64_t MapDatabase::estimated_keys() const {
+  const std::shared_lock hold(gate_, std::try_to_lock);
+  std::uint64_t keys = 0;
+  if (hold && db_) db_->GetIntProperty(rocksdb::DB::Properties::kEstimateNumKeys, &keys);
+  return keys;
+}
+
 rocksdb::Status MapDatabase::drop_files(BytesView prefix) {
   std::uint64_t snapshots = 0;
   if (!db_->GetIntProperty("rocksdb.num-snapshots", &snapshots) || snapshots != 0) return {};
@@ -581,9 +593,9 @@ Result<void> MapDatabase::flush() const {
   return status.IsNotFound() ? Result<void>{} : result_of(status);
 }
 
-void MapDatabase::request_compaction() {
+bool MapDatabase::request_compaction() {
   const std::shared_lock hold(gate_, std::try_to_lock);
-  if (!hold || !db_ || is_read_only_) return;
+  if (!hold || !db_ || is_read_only_) return false;
   const Result<void> started = start_threads(path_, [this] {
     const util::MutexLock lock(mutex_);
     is_compaction_wanted_ = true;
@@ -594,9 +606,10 @@ void MapDatabase::request_compaction() {
     });
     is_compacting_ = true;
   });
-  if (started) return;
+  if (started) return true;
   const util::Log log = store_log(options_);
   RAFT_LOG(log, warning, "skipping a compaction of " + started.error().detail);
+  return false;
 }
 
 bool MapDatabase::is_compacting() const {
@@ -666,57 +679,28 @@ Result<void> MapDatabase::flush_beside_writer() const {
 }
 
 rocksdb::Status StagedChanges::put(BytesView key, BytesView value) {
-  constexpr std::size_t gap_keys_max = 1024;
-  for (Gap& gap : gaps_) {
-    if (!gap.holds(key)) continue;
-    gap.keys.emplace(key, 0);
-    if (gap.keys.size() > gap_keys_max) gap.end_at(gap.keys.rbegin()->first);
-  }
+  gaps_.put(key);
   return batch_.Put(to_slice(key), to_slice(value));
 }
 
 rocksdb::Status StagedChanges::erase(BytesView key) {
-  for (Gap& gap : gaps_) {
-    if (const auto found = gap.keys.find(key); found != gap.keys.end()) gap.keys.erase(found);
-  }
+  gaps_.erase(key);
   return batch_.Delete(to_slice(key));
-}
-
-bool StagedChanges::is_in_gap(BytesView key) const {
-  return std::ranges::any_of(gaps_, [key](const Gap& gap) { return gap.holds(key); });
-}
-
-BytesView StagedChanges::skip_gap(BytesView from) {
-  // A scan in slices sees a key twice before it erases it. A key that stays longer ends its gap,
-  // because keys in a gap are slower to read.
-  constexpr int visits_max = 2;
-  for (Gap& gap : gaps_) {
-    if (!gap.holds(from)) continue;
-    const auto key = gap.keys.lower_bound(from);
-    if (key != gap.keys.end()) {
-      if (++key->second <= visits_max) return key->first;
-      gap.end_at(key->first);
-    }
-    return skip_gap(gap.to);
-  }
-  return from;
-}
-
-void StagedChanges::add_gap(BytesView from, BytesView to) {
-  auto gap = std::ranges::find_if(
-      gaps_, [from](const Gap& one) { return one.holds(from) || one.to == from; });
-  if (gap == gaps_.end()) *--gap = {Bytes(from), Bytes(to)};
-  if (gap->to < to) gap->to = to;
-  std::rotate(gaps_.begin(), gap, std::next(gap));
 }
 
 void StagedChanges::clear() {
   batch_.Clear();
-  gaps_ = {};
+  gaps_.clear();
+}
+
+Bytes start_of(BytesView generation, const OrderedMap::Range& range) {
+  Bytes start(generation);
+  return range.after ? start.append(*range.after) + '\0' : start.append(range.prefix);
 }
 
 MapScan::MapScan(const MapDatabase& database, BytesView generation, const OrderedMap::Range& range,
-                 const rocksdb::Snapshot* snapshot, StagedChanges* staged)
+                 const rocksdb::Snapshot* snapshot, StagedChanges* staged,
+                 SharedGaps::Search* search)
     : db_(database.get()),
       staged_(staged),
       prefix_(Bytes(generation).append(range.prefix)),
@@ -732,7 +716,10 @@ MapScan::MapScan(const MapDatabase& database, BytesView generation, const Ordere
   // A replacement flushes its tombstones before the keys beneath them are read again.
   at_ = open_iterator(*db_, options, RangeTombstones::in_tables_only);
   if (staged != nullptr) at_.reset(staged->batch().NewIteratorWithBase(at_.release()));
-  if (range.after) {
+  if (search != nullptr) {
+    at_->Seek(search->start());
+    if (at_->status().ok()) search->found(at_->Valid() ? to_view(at_->key()) : end_);
+  } else if (range.after) {
     move_after(*range.after);
   } else {
     is_descending_ ? at_->SeekToLast() : seek(prefix_);
@@ -748,21 +735,21 @@ void MapScan::move_after(BytesView key) {
 
 void MapScan::next() {
   if (is_descending_) return at_->Prev();
-  const bool is_in_gap = looked_up_ || (staged_ != nullptr && staged_->is_in_gap(full_key()));
+  const bool is_in_gap = looked_up_ || (staged_ != nullptr && staged_->gaps().holds(full_key()));
   is_in_gap ? seek(Bytes(full_key()) + '\0') : at_->Next();
 }
 
 void MapScan::seek(BytesView from) {
   if (staged_ == nullptr) return at_->Seek(to_slice(from));
-  const BytesView first = staged_->skip_gap(from);
-  if (first < end_ && staged_->is_in_gap(first)) {
+  const BytesView first = staged_->gaps().skip(from);
+  if (first < end_ && staged_->gaps().holds(first)) {
     Record& record = looked_up_.emplace(Record{Bytes(first)});
     record.status = staged_->batch().GetFromBatchAndDB(db_, {}, record.key, &record.value);
   } else {
     looked_up_.reset();
     at_->Seek(to_slice(first));
   }
-  if (status().ok()) staged_->add_gap(from, valid() ? full_key() : end_);
+  if (status().ok()) staged_->gaps().add(from, looked_up_ || at_->Valid() ? full_key() : end_);
 }
 
 }  // namespace raft::storage

@@ -2,9 +2,7 @@
 // scans. Only for disk_map.cpp: it brings RocksDB with it.
 #pragma once
 
-#include <array>
 #include <atomic>
-#include <map>
 #include <memory>
 #include <optional>
 #include <set>
@@ -20,6 +18,7 @@
 #include <rocksdb/utilities/write_batch_with_index.h>
 
 #include <libraft/ordered_map.hpp>
+#include "map/rocks/gaps.hpp"
 #include "storage/rocks/open_folder.hpp"
 #include "storage/rocks/rocks_common.hpp"
 #include "util/mutex.hpp"
@@ -85,6 +84,9 @@ class MapDatabase {
 
   /// storage_full: a restore would soon take the last space, which is the log's.
   Result<void> check_space() const;
+  /// As the replica judges a disk. These two report nothing while start_anew() runs.
+  bool is_short_of_space() const;
+  std::uint64_t estimated_keys() const;
   /// Deletes the files that hold nothing but keys with this prefix; other such keys stay. Does
   /// nothing while there are snapshots, which might show the keys.
   rocksdb::Status drop_files(BytesView prefix);
@@ -99,7 +101,8 @@ class MapDatabase {
   /// Returns when everything written is in synced files. No thread may write meanwhile.
   Result<void> flush() const;
   /// Flushes and compacts everything on a thread of its own; once more if that is under way.
-  void request_compaction() RAFT_EXCLUDES(mutex_);
+  /// False: it cannot begin now.
+  bool request_compaction() RAFT_EXCLUDES(mutex_);
   bool is_compacting() const RAFT_EXCLUDES(mutex_);
 
  private:
@@ -146,50 +149,34 @@ class MapDatabase {
 /// The map that a database holds. Errors as open_disk_map().
 Result<std::unique_ptr<DurableMap>> map_over(const std::shared_ptr<MapDatabase>& database);
 
-/// What the writer has staged, and the gaps that its scans have found. RocksDB keeps a record of
-/// each deleted key until it merges files, and a scan reads them one by one. A state machine that
-/// removes keys from the front would read all earlier ones again each time: its scans skip the
-/// gaps.
+/// What the writer has staged, and the gaps that its scans have found among the staged and the
+/// committed keys.
 class StagedChanges {
  public:
   rocksdb::WriteBatchWithIndex& batch() { return batch_; }
+  Gaps& gaps() { return gaps_; }
 
   rocksdb::Status put(BytesView key, BytesView value);
   rocksdb::Status erase(BytesView key);
-  bool is_in_gap(BytesView key) const;
-  /// The first place at or behind `from` where a key may be. If that is in a gap, a key is there.
-  BytesView skip_gap(BytesView from);
-  /// A scan from `from` has found nothing in front of `to`.
-  void add_gap(BytesView from, BytesView to);
   void clear();
 
  private:
-  struct Gap {
-    Bytes from;
-    Bytes to;
-    /// The keys that were put into the gap since, and still exist. Clients keep writing to a prefix
-    /// while it is deleted, and one such key must not end the gap. Each has its number of visits.
-    std::map<Bytes, int, std::less<>> keys{};
-    bool holds(BytesView key) const { return from <= key && key < to; }
-    void end_at(BytesView key) {
-      to = key;
-      keys.erase(keys.lower_bound(to), keys.end());
-    }
-  };
-
   // A key that is written twice in one batch is found as it was written last.
   rocksdb::WriteBatchWithIndex batch_{rocksdb::BytewiseComparator(), 0, /*overwrite_key=*/true};
-  // As many as there are places at which a machine removes keys. The last one used comes first.
-  std::array<Gap, 4> gaps_;
+  Gaps gaps_;
 };
+
+/// The least stored key that an ascending range can have.
+Bytes start_of(BytesView generation, const OrderedMap::Range& range);
 
 /// Keys with a prefix, in the order of a range, from where that begins.
 class MapScan {
  public:
   /// Of a generation, or of libraft's records. As of a snapshot or now; together with what is
-  /// staged, if that is given, for ascending ranges.
+  /// staged, if that is given, for ascending ranges. A `search` must have begun at start_of().
   MapScan(const MapDatabase& database, BytesView generation, const OrderedMap::Range& range,
-          const rocksdb::Snapshot* snapshot = nullptr, StagedChanges* staged = nullptr);
+          const rocksdb::Snapshot* snapshot = nullptr, StagedChanges* staged = nullptr,
+          SharedGaps::Search* search = nullptr);
   // RocksDB keeps the address of the bound.
   MapScan(const MapScan&) = delete;
   MapScan& operator=(const MapScan&) = delete;
