@@ -12,7 +12,10 @@ from releases import ROOT
 
 # `symptom` is a part of the program's failure, and `step` a part of its upgrade step.
 Break = collections.namedtuple("Break", "test program symptom step")
-BREAKS = []
+BREAKS = [
+    Break("raftctl", "backups and stopped nodes, with the last release's tool", "a newer version",
+          "`raftctl` of 0.14.0"),
+]
 TESTS = ("surface", "raftctl", "library", "clients")
 
 

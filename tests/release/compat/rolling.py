@@ -227,6 +227,8 @@ class Rolling:
             said = spare.last_words()
             expect(code != 0 and re.search("newer (version|release)", said), said)
             spare.binary = self.new
+        else:
+            restore.append(self.hold)
         wait_ready([spare.start(*restore)], PATIENCE)
         restored = spare.status()["cluster_version"]
         expect(restored == version, f"the backup is restored as version {restored}")

@@ -60,7 +60,8 @@ void check_manifest(BytesView input) {
   const std::vector<Bytes> records = records_of(file.content);
   RAFT_ASSERT(folder.read(name) == file.content);
   RAFT_ASSERT(torn || torn.code() == Errc::corrupt);
-  RAFT_ASSERT(is_accepted || !file.is_power_cut);
+  // A manifest's records have no mark, so a nested one counts as a later record; see wal_tail.cpp.
+  RAFT_ASSERT(is_accepted || !file.is_power_cut || file.has_nested_fragment());
   RAFT_ASSERT(!is_accepted || file.is_forged || file.is_kept_by(records));
   RAFT_ASSERT(summary || !torn || !torn->has_value());
   if (!summary) return;

@@ -61,6 +61,16 @@ class RocksFile {
            std::equal(found.begin(), found.end(), records.begin());
   }
 
+  /// Returns whether the unsynced record contains bytes that form a valid fragment.
+  bool has_nested_fragment() const {
+    for (std::size_t at = synced_bytes + header_bytes; at + header_bytes <= content.size(); ++at) {
+      const BytesView fragment = BytesView(content).substr(at);
+      const bool begins_record = fragment[header_bytes - 1] == 1 || fragment[header_bytes - 1] == 2;
+      if (begins_record && util::Reader(fragment).u32() == checksum_of(fragment)) return true;
+    }
+    return false;
+  }
+
   std::vector<Bytes> records;
   Bytes content;
   std::size_t synced_records = 0;
@@ -74,6 +84,11 @@ class RocksFile {
   static constexpr std::size_t sector_bytes = 512;
   static constexpr std::size_t header_bytes = 7;
   static constexpr std::uint32_t crc_mask = 0xa282ead8U;
+
+  static std::uint32_t checksum_of(BytesView fragment) {
+    const std::size_t length = util::Reader(fragment.substr(4)).u16();
+    return std::rotr(util::crc32c(fragment.substr(header_bytes - 1, 1 + length)), 15) + crc_mask;
+  }
 
   void apply(Damage kind, std::size_t offset, std::uint8_t value) {
     if (kind > Damage::lose_sector || offset < synced_bytes) is_power_cut = false;
@@ -99,11 +114,8 @@ class RocksFile {
 
   void forge(std::size_t offset) {
     if (content.size() - offset < header_bytes) return;
-    const BytesView fragment = BytesView(content).substr(offset);
-    const std::size_t length = util::Reader(fragment.substr(4)).u16();
-    const std::uint32_t crc = util::crc32c(fragment.substr(header_bytes - 1, 1 + length));
     Bytes masked;
-    util::Writer(masked).u32(std::rotr(crc, 15) + crc_mask);
+    util::Writer(masked).u32(checksum_of(BytesView(content).substr(offset)));
     content.replace(offset, masked.size(), masked);
     is_forged = true;
   }
