@@ -102,6 +102,7 @@ TEST_CASE("a waiter that has left holds up nobody", "[http][turns]") {
   RawClient& second = f.poll(f.arrive());
   SECTION("if it has closed its connection") {
     f.poll(ticket).close();
+    REQUIRE(f.run_until([&] { return f.places() == 1; }));
     f.release();
   }
   SECTION("if it has given up") {
