@@ -41,4 +41,4 @@ install(TARGETS kvserver_client kvserver_client_tls EXPORT kvserver-client-targe
 install(EXPORT kvserver-client-targets NAMESPACE kvserver::
         DESTINATION share/cmake/kvserver-client ${component})
 install(FILES ${config} DESTINATION share/cmake/kvserver-client ${component})
-install(FILES cache.hpp DESTINATION include/kvserver ${component})
+install(FILES cache.hpp lock.hpp DESTINATION include/kvserver ${component})

@@ -18,6 +18,7 @@
 #include <cstdlib>
 #include <fstream>
 #include <functional>
+#include <future>
 #include <iterator>
 #include <list>
 #include <locale>
@@ -424,7 +425,54 @@ struct Credentials {
   }
 };
 
+// Runs `work` on a thread of its own, and ignores its failure. The destructor asks it to stop, and
+// waits for it.
+class Background {
+ public:
+  explicit Background(std::function<void(Background&)> work) {
+    state_->thread = std::thread([this, work = std::move(work)] {
+      try {
+        work(*this);
+      } catch (const std::exception&) {
+        // No caller waits for the result.
+      }
+      is_done_ = true;
+    });
+  }
+  Background(const Background&) = delete;
+  Background& operator=(const Background&) = delete;
+
+  ~Background() {
+    // A forked child lacks the thread, so it can neither join it nor destroy what it waits on.
+    if (owner_ != ::getpid()) {
+      [[maybe_unused]] const State* const leaked = state_.release();
+      return;
+    }
+    state_->stop.set_value();
+    state_->thread.join();
+  }
+
+  bool is_done() const { return is_done_; }
+  bool is_stopped() const { return !sleep(Duration(0)); }
+  // Returns false as soon as the work should stop.
+  bool sleep(Duration pause) const {
+    return state_->stopped.wait_for(pause) == std::future_status::timeout;
+  }
+
+ private:
+  struct State {
+    std::promise<void> stop;
+    std::future<void> stopped = stop.get_future();
+    std::thread thread;
+  };
+
+  const pid_t owner_ = ::getpid();
+  std::atomic<bool> is_done_{false};
+  std::unique_ptr<State> state_ = std::make_unique<State>();
+};
+
 class Admission;
+class LockClient;  // See lock.hpp.
 
 // State shared by all calls on one Cache. Copying it yields empty state, because a copied Cache is
 // an independent client.
@@ -473,6 +521,8 @@ struct Shared {
   std::optional<std::string> outage;  // Why the last finished call found no serving node.
   // Until this time, every attempt uses the full timeout rather than a shortened one.
   std::atomic<Clock::time_point> slow_until{Clock::time_point::min()};
+  std::atomic<std::uint64_t> closings{0};             // Counts the calls of Cache::close().
+  std::list<std::unique_ptr<Background>> background;  // These free locks during an outage.
 };
 
 // Holds one of the `calls_max` slots for a call, or queues the call until a slot is free.
@@ -655,6 +705,14 @@ class Cache {
     const std::lock_guard lock(shared_.mutex);
     cache.shared_.credentials = shared_.credentials;
     return cache;
+  }
+
+  // Closes the idle connections, and ends other threads' waits for a lock or in fill_once() with an
+  // Error. Later calls work as usual.
+  void close() {
+    ++shared_.closings;
+    const std::lock_guard lock(shared_.mutex);
+    shared_.idle_links.clear();
   }
 
   std::optional<std::string> get(const std::string& key) {
@@ -857,10 +915,12 @@ class Cache {
     if (cache_detail::parameter_in(query, "ttl") == "keep") {
       throw std::invalid_argument("a missing key has no ttl to keep");
     }
+    const std::function<bool()> is_closed = closing();
     std::optional<Entry> lock;
     while (!lock) {
       if (auto value = get(key)) return std::move(*value);
-      lock = lock_or_wait(key);
+      lock = lock_or_wait(key, is_closed);
+      if (!lock && is_closed()) throw closed_error();
     }
     std::optional<std::string> value;
     try {
@@ -915,6 +975,8 @@ class Cache {
   }
 
  private:
+  friend class cache_detail::LockClient;
+
   using Clock = cache_detail::Clock;
   using Json = cache_detail::Json;
   using Link = cache_detail::Link;
@@ -1026,7 +1088,7 @@ class Cache {
 
   // Tries to acquire the key's lock for fill_once(). If another client holds it, waits up to 2 s
   // for the lock to change, and returns nothing.
-  std::optional<Entry> lock_or_wait(const std::string& key) {
+  std::optional<Entry> lock_or_wait(const std::string& key, const std::function<bool()>& stop) {
     std::string lock = "fill/" + key;
     Response response;
     try {
@@ -1041,22 +1103,37 @@ class Cache {
     if (response.result_int() != 412) {
       return Entry{lock, "1", index_of(succeeded(response, Verb::put))};
     }
-    await_release(lock, std::string(response["X-Raft-Index"]));
+    await_release(lock, std::string(response["X-Raft-Index"]), stop);
     return std::nullopt;
   }
 
   // Waits with a long poll. If the node refuses that, as when its watches are used up, polls.
-  void await_release(const std::string& lock, const std::string& index) {
+  void await_release(const std::string& lock, const std::string& index,
+                     const std::function<bool()>& stop) {
     const Duration wait(2000);
+    Call poll = on_key(Verb::get, lock, "wait=" + text_of(wait) + "&index=" + index);
+    poll.stop = stop;
     try {
       // A long poll adds its wait to the patience, so this makes one attempt.
-      exchange(on_key(Verb::get, lock, "wait=" + text_of(wait) + "&index=" + index), -wait);
+      exchange(poll, -wait);
     } catch (const Error&) {
       for (const auto begun = Clock::now(); since(begun) < wait;) {
-        std::this_thread::sleep_for(Duration(200));
-        if (!get(lock)) return;
+        if (!sleep(Duration(200), stop) || !get(lock)) return;
       }
     }
+  }
+
+  // Returns a function that tells whether close() has been called since.
+  std::function<bool()> closing() const {
+    return [this, before = shared_.closings.load()] { return shared_.closings != before; };
+  }
+
+  static Error closed_error() { return local_error("the client was closed"); }
+
+  static Error local_error(const std::string& why) {
+    Error error(why);
+    error.detail = why;
+    return error;
   }
 
   // Releases the lock, unless it has expired and another client has acquired it.
@@ -1079,9 +1156,7 @@ class Cache {
     if (call.receive || kind.wait) return retry(call, kind, patience);
     const auto made = Clock::now();
     const auto unsent = [&](const std::string& why) {
-      Error error("not sent, since " + why);
-      error.detail = error.what();
-      return concluded(error, kind.is_write, Applied::no);
+      return concluded(local_error("not sent, since " + why), kind.is_write, Applied::no);
     };
     cache_detail::Admission admission(shared_);
     if (!admission.wait(call.stop)) throw unsent("the call was stopped");

@@ -5,6 +5,9 @@ find_program(python python3 REQUIRED)
 
 add_executable(clients_driver EXCLUDE_FROM_ALL driver.cpp)
 target_link_libraries(clients_driver PRIVATE kvserver::client_tls libraft_flags test_flags)
+add_executable(clients_lock_driver EXCLUDE_FROM_ALL lock_driver.cpp)
+target_link_libraries(clients_lock_driver PRIVATE kvserver::client libraft_flags test_flags)
+target_compile_options(clients_lock_driver PRIVATE -O0)  # It only waits, so it compiles quickly.
 
 raft_register(clients.languages
   COMMAND ${python} -B ${CMAKE_CURRENT_SOURCE_DIR}/languages.py $<TARGET_FILE:kvserver>)

@@ -46,6 +46,7 @@ cd ../kvserver
 [ "$(usr/bin/kvctl --version)" = "kvctl $version" ]
 cmp "$source/kvserver/kvctl/kvctl.bash" usr/share/bash-completion/completions/kvctl
 cmp "$source/kvserver/clients/cache.hpp" usr/include/kvserver/cache.hpp
+cmp "$source/kvserver/clients/lock.hpp" usr/include/kvserver/lock.hpp
 [ -f usr/share/cmake/kvserver-client/kvserver-client-config.cmake ]
 for need in adduser procps libjemalloc librocksdb libssl; do
   grep -q "^Depends: .*$need" DEBIAN/control

@@ -13,6 +13,7 @@ void expect(bool holds, const std::string& what) {
 
 void work(const std::string& name, Cache cache) {
   show(cache);
+  report(cache);
   const auto make = [] { return "made"; };
   expect(cache.fill_once("brief/" + name, make, "ttl=0.000001") == "made", "kept what it made");
   const std::string text = "text/" + name;
