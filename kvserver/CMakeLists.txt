@@ -72,8 +72,9 @@ add_subdirectory(clients)
 # kvctl is one unit, so that the client's headers are read once. It mostly waits, and -O1 is enough.
 add_executable(kvctl
   input/base64.cpp input/characters.cpp input/lines.cpp input/values.cpp
-  kvctl/arguments.cpp kvctl/backup.cpp kvctl/cluster.cpp kvctl/connection.cpp kvctl/import.cpp
-  kvctl/keys.cpp kvctl/listed_key.cpp kvctl/main.cpp kvctl/object_reader.cpp kvctl/output.cpp
+  kvctl/arguments.cpp kvctl/backup.cpp kvctl/cluster.cpp kvctl/connection.cpp kvctl/guard.cpp
+  kvctl/import.cpp kvctl/keys.cpp kvctl/listed_key.cpp kvctl/lock.cpp kvctl/main.cpp
+  kvctl/object_reader.cpp kvctl/output.cpp kvctl/process_tree.cpp
   kvctl/replacement.cpp kvctl/requests.cpp kvctl/status.cpp)
 set_target_properties(kvctl PROPERTIES UNITY_BUILD ON UNITY_BUILD_BATCH_SIZE 0)
 target_include_directories(kvctl PRIVATE ${PROJECT_SOURCE_DIR})

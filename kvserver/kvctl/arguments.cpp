@@ -24,7 +24,9 @@ bool looks_like_option(const std::string& word) {
 Failure unknown_option(const std::vector<std::string>& line, std::size_t at) {
   const std::string name = line[at].substr(0, line[at].find('='));
   const std::string position = "argument " + std::to_string(at + 1);
-  const std::string advice = "; if it is a key or a value, put -- before it";
+  const std::string advice = line.front() == "lock"
+                                 ? "; put -- before the command"
+                                 : "; if it is a key or a value, put -- before it";
   if (name == "--token") {
     return {Exit::usage, "there is no option --token; use KV_TOKEN or --token-file"};
   }
@@ -62,6 +64,7 @@ Arguments parse_arguments(const std::vector<std::string>& line, std::span<const 
     const std::string& word = line[at];
     if (takes_options && word == "--") {
       takes_options = false;
+      arguments.words_after_hyphens = line.size() - at - 1;
       continue;
     }
     if (!takes_options || !looks_like_option(word)) {

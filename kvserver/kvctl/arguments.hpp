@@ -21,6 +21,7 @@ struct Option {
 
 struct Arguments {
   std::vector<std::string> words;
+  std::size_t words_after_hyphens = 0;  // How many of the last `words` follow "--".
   std::map<std::string, std::string> options;
 
   bool has(const std::string& option) const { return options.contains(option); }

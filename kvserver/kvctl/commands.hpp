@@ -62,9 +62,10 @@ bool is_voter(const boost::json::value& member);
 void replace_voter(Cache& cache, const Arguments& arguments, std::uint64_t old_id,
                    const boost::json::object& successor);
 
-// import.cpp, status.cpp, backup.cpp
+// import.cpp, status.cpp, backup.cpp, lock.cpp
 Exit import_keys(Cache& cache, const Arguments& arguments);
 Exit show_status(Cache& cache, const Arguments& arguments);
 Exit back_up(Cache& cache, const Arguments& arguments);
+Exit run_under_lock(Cache& cache, const Arguments& arguments);
 
 }  // namespace kvctl

@@ -18,6 +18,11 @@ enum class Exit : std::uint8_t {
   refused = 7,
   unhealthy = 8,
   file = 9,
+  // `lock` passes on the codes of a program, so its own avoid the small ones.
+  lock_taken = 75,
+  lock_lost = 76,
+  not_executable = 126,
+  no_such_program = 127,
 };
 
 struct Failure : std::runtime_error {

@@ -28,6 +28,13 @@ std::vector<Option> common_options() {
           {"version", "", "show the version"}};
 }
 
+std::vector<Option> lock_options() {
+  return {{"wait", "DURATION", "give up after this time, or with 0 at once (for ever)"},
+          {"min-hold", "DURATION", "keep the lock this long, even if the program ends sooner"},
+          {"ttl", "DURATION", "how long the lock outlasts a holder that has died (30s)"},
+          {"key-prefix", "PREFIX", "put this before the key lock/NAME, if the token needs it"}};
+}
+
 std::vector<Command> all_commands() {
   const Option ttl{"ttl", "DURATION", "let the key expire after this time; keep: as it does now"};
   const Option pin{"pin", "", "never evict the key; --pin=false declines the pin of a short lock",
@@ -52,6 +59,7 @@ std::vector<Command> all_commands() {
       {"list", "[PREFIX]", "print keys and values", list_keys, {keys, stale}},
       {"import", "[FILE]", "write the keys that list --json has printed", import_keys},
       {"watch", "[PREFIX]", "print changes as they happen", watch_keys, {from, count, keys}},
+      {"lock", "NAME -- COMMAND...", "run a program under a lock", run_under_lock, lock_options()},
       {"status", "", "say whether the cluster is healthy", show_status, {wait}},
       {"members", "", "list the members", list_members},
       {"members add",
@@ -117,10 +125,19 @@ const Command* take_command(const std::vector<Command>& commands, std::vector<st
   throw Failure(Exit::usage, "there is no command \"" + shown + "\"; see kvctl --help");
 }
 
-void check_arguments(const Command& command, const Arguments& arguments) {
+bool has_right_words(const Command& command, const Arguments& arguments) {
+  // Without the hyphens, kvctl would take some of a program's options for its own.
+  if (command.words.ends_with("-- COMMAND...")) {
+    return arguments.words.size() > 1 &&
+           arguments.words.size() == arguments.words_after_hyphens + 1;
+  }
   const auto most = command.words.empty() ? 0 : std::ranges::count(command.words, ' ') + 1;
   const auto least = most - std::ranges::count(command.words, '[');
-  if (std::ssize(arguments.words) < least || std::ssize(arguments.words) > most) {
+  return std::ssize(arguments.words) >= least && std::ssize(arguments.words) <= most;
+}
+
+void check_arguments(const Command& command, const Arguments& arguments) {
+  if (!has_right_words(command, arguments)) {
     throw Failure(Exit::usage,
                   "usage: kvctl " + usage_of(command) + "; see kvctl " + command.name + " --help");
   }

@@ -391,6 +391,23 @@ def without_a_majority_the_reason_is_given(kvctl: Kvctl, cluster: Cluster) -> No
          [8, [f"{node.http} does not answer (Connection refused)" for node in cluster.nodes]])
 
 
+def a_program_runs_under_a_lock(kvctl: Kvctl, cluster: Cluster) -> None:
+    """locking.py has the cases about its processes."""
+    shop = {**kvctl.variables, "KV_TOKEN": SHOP}
+    kvctl.fails(6, "403", "lock job", "--", "true", env=shop)
+    same(kvctl("lock job --key-prefix=shop/ --min-hold=1h", "--", "echo", "--help=x", env=shop),
+         b"--help=x\n")
+    kvctl.fails(75, "shop/lock/job is taken", "lock job --key-prefix=shop/ --wait=1ms", "--", "true")
+    kvctl.fails(76, "lock/job is lost", "lock job", "--", kvctl.program, "delete", "lock/job")
+    kvctl.fails(126, "Permission denied", "lock job", "--", "./tokens")
+    kvctl.fails(127, "cannot run ./absent", "lock job", "--", "./absent")
+    kvctl("delete shop/lock/job")
+    for line in (["a"], ["a", "true"], ["--", "echo", "a"], ["a", "--"], ["a", "b", "--", "true"]):
+        kvctl.fails(2, "usage: kvctl lock NAME -- COMMAND", "lock", *line)
+    kvctl.fails(2, "put -- before the command", "lock a ls -l")
+    kvctl.fails(2, "at least 1s", "lock a --ttl=0", "--", "true")
+
+
 def bash_completes_commands_options_and_files(kvctl: Kvctl, cluster: Cluster) -> None:
     script = ('source "$0"; COMP_WORDS=("$@") COMP_CWORD=$(($# - 1)); _kvctl "$1"; '
               'echo "${COMPREPLY[*]}"')
@@ -398,7 +415,9 @@ def bash_completes_commands_options_and_files(kvctl: Kvctl, cluster: Cluster) ->
                           ("members re", "remove replace"), ("members add --l", "--learner"),
                           ("put --t", "--ttl --token-file --timeout"), ("backup tok", "tokens"),
                           ("get --ca = node.p", "node.pem"), ("put members a", ""),
-                          ("put a --from tok", "tokens"), ("import tok", "tokens")]:
+                          ("put a --from tok", "tokens"), ("import tok", "tokens"),
+                          ("lock a --m", "--min-hold"), ("lock a -- compge", "compgen"),
+                          ("lock a -- cat tok", "tokens")]:
         words = [ROOT / "kvserver/kvctl/kvctl.bash", kvctl.program, *line.split()]
         printed = subprocess.check_output(["bash", "-c", script, *words], cwd=kvctl.folder)
         same((line, printed.decode()), (line, offered + "\n"))
@@ -421,7 +440,7 @@ CASES = [
     mistakes_are_refused_before_any_request, values_pass_through_pipes_unchanged,
     put_does_not_lose_a_value_in_silence, no_error_prints_a_secret,
     a_terminal_gets_no_control_characters, writes_take_conditions_and_lifetimes,
-    lists_have_all_keys, tokens_and_certificates_are_checked,
+    lists_have_all_keys, tokens_and_certificates_are_checked, a_program_runs_under_a_lock,
     errors_say_whether_a_write_was_applied, only_a_whole_backup_replaces_the_last,
     a_healthy_cluster_is_shown_and_led, a_watch_and_the_status_follow_a_dead_node,
     the_status_warns_of_what_stops_a_node_later, sigterm_ends_process_1_of_a_container,
