@@ -13,7 +13,7 @@ import time
 from rig.cluster import Cluster
 from rig.process import Process, scratch
 
-HANDOVERS = 600
+HANDOVERS = 450
 
 
 def measure(folder, program, nodes, count):

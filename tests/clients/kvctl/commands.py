@@ -397,7 +397,8 @@ def a_program_runs_under_a_lock(kvctl: Kvctl, cluster: Cluster) -> None:
     kvctl.fails(6, "403", "lock job", "--", "true", env=shop)
     same(kvctl("lock job --key-prefix=shop/ --min-hold=1h", "--", "echo", "--help=x", env=shop),
          b"--help=x\n")
-    kvctl.fails(75, "shop/lock/job is taken", "lock job --key-prefix=shop/ --wait=1ms", "--", "true")
+    kvctl.fails(75, "shop/lock/job is taken", "lock job --key-prefix=shop/ --wait=1ms",
+                "--", "true")
     kvctl.fails(76, "lock/job is lost", "lock job", "--", kvctl.program, "delete", "lock/job")
     kvctl.fails(126, "Permission denied", "lock job", "--", "./tokens")
     kvctl.fails(127, "cannot run ./absent", "lock job", "--", "./absent")
