@@ -64,6 +64,7 @@ WaitQueues::Waiter::Waiter(WaitQueues& owner, const Bytes& key, Ticket ticket,
   });
 }
 
+// NOLINTNEXTLINE(bugprone-exception-escape): cancelling a timer cannot fail.
 WaitQueues::Waiter::~Waiter() {
   place_->second.request = nullptr;
   if (!is_kept_ || !is_admitted()) queue_->second.erase(place_);
