@@ -20,7 +20,8 @@ raft_register(clients.properties
   COMMAND ${python} -B ${CMAKE_CURRENT_SOURCE_DIR}/properties.py $<TARGET_FILE:kvserver>)
 raft_register(clients.locks
   COMMAND ${python} -B ${CMAKE_CURRENT_SOURCE_DIR}/locks.py $<TARGET_FILE:kvserver>)
-set(lock_drivers javascript=${CMAKE_CURRENT_SOURCE_DIR}/lock_driver.mjs)
+set(lock_drivers javascript=${CMAKE_CURRENT_SOURCE_DIR}/lock_driver.mjs
+                 cpp=$<TARGET_FILE:clients_lock_driver>)
 raft_register(clients.lock_cases
   COMMAND ${python} -B ${CMAKE_CURRENT_SOURCE_DIR}/lock_cases.py $<TARGET_FILE:kvserver>
           ${lock_drivers})
