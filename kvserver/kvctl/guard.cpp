@@ -1,9 +1,9 @@
 #include "kvserver/kvctl/guard.hpp"
 
+#include <fcntl.h>
 #include <poll.h>
 #include <sys/prctl.h>
 #include <sys/signalfd.h>
-#include <sys/socket.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -24,26 +24,27 @@ namespace {
 using cache_detail::boot_time;
 using cache_detail::clock_interval;
 
+// A pipe keeps such small writes whole. A message is lost only if its reader is gone or stopped.
 template <class Message>
-void send_message(int socket, const Message& message) {
-  ::send(socket, &message, sizeof message, MSG_DONTWAIT | MSG_NOSIGNAL);
+void send_message(int pipe, const Message& message) {
+  [[maybe_unused]] const ssize_t bytes = ::write(pipe, &message, sizeof message);
 }
 
-// Passes each waiting message to `handle`. Returns false if the other side has closed the socket.
+// Passes each waiting message to `handle`. Returns false if the writer has closed the pipe.
 template <class Message, class Handler>
-bool receive_messages(int socket, const Handler& handle) {
+bool receive_messages(int pipe, const Handler& handle) {
   for (Message message;;) {
-    const ssize_t bytes = ::recv(socket, &message, sizeof message, MSG_DONTWAIT);
-    if (bytes > 0) handle(message);
-    // A peer that has left messages unread causes one ECONNRESET, before its own last messages.
-    if (bytes == 0 || (bytes < 0 && errno != ECONNRESET)) return bytes != 0;
+    const ssize_t bytes = ::read(pipe, &message, sizeof message);
+    if (bytes <= 0) return bytes != 0;
+    handle(message);
   }
 }
 
 // The guard's own side.
 class GuardProcess {
  public:
-  GuardProcess(const Guard::Program& program, int socket) : program_(program), socket_(socket) {}
+  GuardProcess(const Guard::Program& program, int orders, int reports)
+      : program_(program), orders_(orders), reports_(reports) {}
 
   // An exception ends the process, and kvctl then kills what is left.
   void run() noexcept {
@@ -55,13 +56,14 @@ class GuardProcess {
     ::sigemptyset(&signals);
     ::sigaddset(&signals, SIGCHLD);
     child_events_ = ::signalfd(-1, &signals, SFD_CLOEXEC | SFD_NONBLOCK);
-    if (::recv(socket_, &order_, sizeof order_, 0) > 0) {
+    pollfd first{orders_, POLLIN, 0};
+    if (::poll(&first, 1, -1) > 0 && ::read(orders_, &order_, sizeof order_) > 0) {
       report_.is_cut_short = boot_time() >= order_.deadline - program_.grace;
       if (!report_.is_cut_short) start();
       while (child_ != 0 && supervise()) wait();
     }
     report_.is_final = true;
-    send_message(socket_, report_);
+    send_message(reports_, report_);
   }
 
  private:
@@ -82,14 +84,14 @@ class GuardProcess {
     std::ranges::transform(words, pointers.begin(), [](std::string& word) { return word.data(); });
     ::sigprocmask(SIG_SETMASK, &program_.mask, nullptr);
     ::execvp(pointers[0], pointers.data());
-    send_message(socket_, Guard::Report{.start_error = errno});
+    send_message(reports_, Guard::Report{.start_error = errno});
     ::_exit(1);
   }
 
   // Returns false once no process is left.
   bool supervise() {
     const auto obey = [this](const Guard::Order& order) { this->obey(order); };
-    is_abandoned_ = !receive_messages<Guard::Order>(socket_, obey);
+    is_abandoned_ = !receive_messages<Guard::Order>(orders_, obey);
     const Guard::Duration now = boot_time();
     if (is_abandoned_) kill_at_ = now;
     if (is_abandoned_ || now >= order_.deadline - program_.grace) report_.is_cut_short = true;
@@ -129,7 +131,7 @@ class GuardProcess {
       if (ended != child_ || report_.has_program_ended) continue;
       report_.has_program_ended = true;
       report_.status = status;
-      send_message(socket_, report_);
+      send_message(reports_, report_);
     }
     return ended == 0;
   }
@@ -137,14 +139,15 @@ class GuardProcess {
   void wait() const {
     const Guard::Duration left = kill_at_.value_or(order_.deadline - program_.grace) - boot_time();
     const auto pause = left.count() >= 0 ? std::min(left, clock_interval) : clock_interval / 5;
-    std::array<pollfd, 2> events{{{child_events_, POLLIN, 0}, {socket_, POLLIN, 0}}};
+    std::array<pollfd, 2> events{{{child_events_, POLLIN, 0}, {orders_, POLLIN, 0}}};
     ::poll(events.data(), is_abandoned_ ? 1 : 2, static_cast<int>(pause.count()));
     for (signalfd_siginfo event{}; ::read(child_events_, &event, sizeof event) > 0;) {
     }
   }
 
   const Guard::Program& program_;
-  const int socket_;
+  const int orders_;
+  const int reports_;
   const pid_t group_ = ::getpgrp();  // kvctl's.
   int child_events_ = -1;
   pid_t child_ = 0;
@@ -164,31 +167,31 @@ Failure cannot_guard(const std::string& why) {
 Guard::Guard(const Program& program) {
   if (!can_see_processes()) throw cannot_guard("/proc does not show kvctl's processes");
   std::signal(SIGCHLD, SIG_DFL);  // If it were ignored, the kernel would discard exit codes.
-  std::array<int, 2> ends{};
   if (::prctl(PR_SET_CHILD_SUBREAPER, 1) != 0 ||
-      ::socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, ends.data()) != 0) {
+      ::pipe2(orders_.data(), O_CLOEXEC | O_NONBLOCK) != 0 ||
+      ::pipe2(reports_.data(), O_CLOEXEC | O_NONBLOCK) != 0) {
     throw cannot_guard(std::strerror(errno));
   }
   id_ = ::fork();
   if (id_ < 0) throw cannot_guard(std::strerror(errno));
   if (id_ == 0) {
-    ::close(ends[0]);
-    GuardProcess(program, ends[1]).run();
+    ::close(orders_[1]);
+    GuardProcess(program, orders_[0], reports_[1]).run();
     ::_exit(0);
   }
-  ::close(ends[1]);
-  socket_ = ends[0];
+  ::close(reports_[1]);
 }
 
 Guard::~Guard() {
   finish();
-  ::close(socket_);
+  ::close(orders_[0]);
+  ::close(reports_[0]);
 }
 
-void Guard::send(const Order& order) const { send_message(socket_, order); }
+void Guard::send(const Order& order) const { send_message(orders_[1], order); }
 
 bool Guard::receive() {
-  return receive_messages<Report>(socket_, [this](const Report& report) {
+  return receive_messages<Report>(reports_[0], [this](const Report& report) {
     const int start_error = std::max(report_.start_error, report.start_error);
     report_ = report;
     report_.start_error = start_error;
@@ -197,7 +200,7 @@ bool Guard::receive() {
 
 void Guard::finish() {
   if (id_ == 0) return;
-  ::shutdown(socket_, SHUT_WR);
+  ::close(orders_[1]);
   ::kill(id_, SIGCONT);
   ::waitpid(std::exchange(id_, 0), nullptr, 0);
   receive();

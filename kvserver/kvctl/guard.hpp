@@ -3,6 +3,7 @@
 
 #include <sys/types.h>
 
+#include <array>
 #include <chrono>
 #include <csignal>
 #include <cstdint>
@@ -52,7 +53,7 @@ class Guard {
   // Never blocks.
   void send(const Order& order) const;
   // Becomes readable when receive() has news.
-  int descriptor() const { return socket_; }
+  int descriptor() const { return reports_[0]; }
   // Updates report(), and returns false once the guard has exited. Never blocks.
   bool receive();
   const Report& report() const { return report_; }
@@ -62,7 +63,10 @@ class Guard {
 
  private:
   pid_t id_ = 0;  // 0 after finish().
-  int socket_ = -1;
+  // Two pipes. kvctl keeps the reading end of the first open, so that a dead guard causes no
+  // SIGPIPE.
+  std::array<int, 2> orders_{};
+  std::array<int, 2> reports_{};
   Report report_;
 };
 

@@ -65,7 +65,7 @@ string(REPLACE "```cpp\n" "" blocks "${blocks}")
 file(CONFIGURE OUTPUT clients.hpp CONTENT "${blocks}" @ONLY)
 add_executable(clients_client EXCLUDE_FROM_ALL clients/client.cpp)
 target_include_directories(clients_client PRIVATE ${CMAKE_CURRENT_BINARY_DIR})
-target_link_libraries(clients_client PRIVATE kvserver::client libraft_flags)
+target_link_libraries(clients_client PRIVATE Boost::headers Threads::Threads libraft_flags)
 target_compile_options(clients_client PRIVATE ${test_options})
 add_dependencies(raft_tests clients_client)
 

@@ -2,7 +2,7 @@
 #include <filesystem>
 #include <iostream>
 
-#include "../../../../kvserver/clients/cache.hpp"
+#include "../../../../kvserver/clients/lock.hpp"
 #include "clients.hpp"  // The example, which the build takes from docs/server/clients.md.
 
 namespace {
