@@ -93,7 +93,8 @@ class Owner:
         with self.timeline.writing():
             results = results_of(operations, self.api.insist(write))
             self.accept(operations, results)
-        self.answered.append((operations, write, results))
+        if self.sequence > 1:  # After a higher number, 1 means a client that counts anew.
+            self.answered.append((operations, write, results))
 
     def repeat(self):
         if self.answered:
