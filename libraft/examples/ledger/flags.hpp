@@ -65,8 +65,8 @@ inline void take_flag(const std::string& name, const std::string& value, Flags& 
   } else if (name == "--priority") {
     options.group.priority = number();
   } else if (name == "--hold-version") {
-    // The ledger's first two releases were built with version 3 of libraft.
-    const std::uint32_t library = number() < 3 ? 3 : raft::newest_library_version;
+    // The ledger's first two releases were built with version 3 of libraft, and its third with 4.
+    const std::uint32_t library = number() < 3 ? 3 : 4;
     options.group.hold_version = {.library = library, .machine = number()};
   } else if (name == "--feed") {
     flags.feed = value;

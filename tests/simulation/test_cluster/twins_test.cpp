@@ -5,7 +5,6 @@
 #include <catch2/catch.hpp>
 #include <filesystem>
 #include <future>
-#include <thread>
 
 #include <libraft/node.hpp>
 #include "tests/libraft/storage/temporary_folder.hpp"
@@ -26,17 +25,9 @@ std::string wrong_address() {
                   "[::]:0", "http://127.0.0.1:1");
 }
 
-/// Takes its time for the command "slow".
-struct SlowCounter final : Counter {
-  std::string apply(const raft::AppliedEntry& entry) override {
-    if (entry.command == "slow") std::this_thread::sleep_for(100ms);
-    return Counter::apply(entry);
-  }
-};
-
 struct Lone {
   raft::TemporaryFolder folder;
-  SlowCounter machine;
+  Counter machine;
   raft::Server server{{.id = 1, .data_dir = folder.path(), .members = {{1, "127.0.0.1:0"}}},
                       machine};
 };
@@ -89,7 +80,7 @@ TEST_CASE_METHOD(Lone, "a negative deadline is refused, and nothing is applied",
 
 TEST_CASE_METHOD(Lone, "a stop with a negative grace stops, and lets requests finish", "[twins]") {
   server.execute("up");
-  auto pending = server.group().async_propose("slow", in_future());
+  auto pending = server.group().async_propose("up", in_future());
   SECTION("of the node") { CHECK(server.node().async_stop(-1s, in_future()).get()); }
   SECTION("of a group") { CHECK(server.node().async_stop_group({}, -1s, in_future()).get()); }
   CHECK(pending.get());

@@ -749,7 +749,9 @@ void MapScan::seek(BytesView from) {
     looked_up_.reset();
     at_->Seek(to_slice(first));
   }
-  if (status().ok()) staged_->gaps().add(from, looked_up_ || at_->Valid() ? full_key() : end_);
+  // The iterator shows staged keys beyond its bound, but no committed ones.
+  const BytesView next = looked_up_ || at_->Valid() ? full_key() : end_;
+  if (status().ok()) staged_->gaps().add(from, std::min<BytesView>(next, end_));
 }
 
 }  // namespace raft::storage
