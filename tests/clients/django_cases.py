@@ -526,11 +526,15 @@ class Asynchronous(Case):
 
     def test_tasks_wait_for_the_thread_of_their_request_during_an_election(self):
         own = backend(KEY_FUNCTION=lambda *_: threads.append(threading.get_ident()) or "key")
-        delays, threads = [0, 1.5], []
-        own.validate_key = lambda key: time.sleep(delays.pop())
+        delays, threads, is_busy = [0, 1.5], [], threading.Event()
+        own.validate_key = lambda key: is_busy.set() or time.sleep(delays.pop())
+
+        async def second():
+            await asyncio.to_thread(is_busy.wait, 60)
+            await own.aget("b")
 
         async def view():
-            await asyncio.gather(own.aget("a"), own.aget("b"))
+            await asyncio.gather(own.aget("a"), second())
 
         async_to_sync(view)()
         self.assertEqual(threads, [threading.get_ident()] * 2)

@@ -112,7 +112,10 @@ def _request_thread_waits_for(task: Any) -> bool:
     executor = (asgi.context_to_thread_executor.get(context) if context
                 else of_loop or asgi.single_thread_executor)
     threads = getattr(executor, "_threads", [getattr(executor, "_work_thread", None)])
-    return any(thread in views.values() and thread in asgi.launch_map for thread in threads)
+    # The thread that has made this loop is merely busy while it works for one of the loop's tasks.
+    served = asyncio.all_tasks() if executor is of_loop else set()
+    return any([*views.values()].count(thread) > (source in served)
+               for thread, source in [*asgi.launch_map.items()] if thread in threads)
 
 
 async def _on_request_thread(work: Callable[[], T], seconds: float) -> list[T]:
