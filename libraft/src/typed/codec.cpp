@@ -172,7 +172,7 @@ bool Decoder::string(std::string* target) {
   if (form == Form::value) {
     std::uint64_t size = 0;
     if (!integer(size) || size > in.size()) return false;
-    if (target != nullptr) target->assign(in.data(), size);
+    if (target != nullptr) target->assign(in.substr(0, size));
     in.remove_prefix(size);
     return true;
   }

@@ -229,8 +229,9 @@ Result<std::uint32_t> Schema::check(BytesView key, BytesView stored) const {
     const auto own = ours.extract(name);
     const std::string shape = line.substr(std::min(name.size() + 2, line.size()));
     if (!own) note(name + " is gone");
-    if (own && own.mapped() != shape)
-      note(name + " was `" + shape + "`, and is now `" + own.mapped() + '`');
+    if (own && own.mapped() != shape) {
+      note((name + " was `").append(shape).append("`, and is now `").append(own.mapped()) + '`');
+    }
   }
   for (const auto& [name, shape] : ours) note(name + " is new");
   if (!differences.empty()) return changed(number, differences);

@@ -10,7 +10,8 @@ struct Ping { int number = 0; };
 BOOST_DESCRIBE_STRUCT(Ping, (), (number))
 #define STATE(Name, ...) struct Name { static constexpr unsigned version = 1; \\
   using Commands = raft::List<Ping>; __VA_ARGS__; }; BOOST_DESCRIBE_STRUCT(Name, (), (table))
-#define RUNS(Name, ...) STATE(Name, void apply(const Ping&) {} __VA_ARGS__) raft::InMemory<Name> the##Name;
+#define RUNS(Name, ...) STATE(Name, void apply(const Ping&) {} __VA_ARGS__) \\
+  raft::InMemory<Name> the##Name;
 """
 # Each mistake is one line, with a part of its error.
 MISTAKES = [
@@ -22,11 +23,14 @@ MISTAKES = [
     ("STATE(E, int apply(const Ping&) { return 1; } raft::Table<int> table) raft::InMemory<E> e;",
      "must return the command's Reply"),
     ("struct Due { int id; }; BOOST_DESCRIBE_STRUCT(Due, (), (id)) "
-     "RUNS(F, raft::Timers<Due> table; void on_timer(Due) {}) auto f = raft::Codec<F>::encode(Due{});",
+     "RUNS(F, raft::Timers<Due> table; void on_timer(Due) {}) "
+     "auto f = raft::Codec<F>::encode(Due{});",
      "none of the state's Commands"),
     ("RUNS(G, raft::Table<int> table) void query(const G& state) { state.table.erase(1); }",
      "argument"),
     ("RUNS(H, int table)", "only a Table or Timers is replicated"),
+    ("RUNS(I, raft::Table<int> table) auto all = [](const I& state) { return state.table.scan(); };"
+     "auto rows = theI.run(all, {});", "a scan must not leave its query"),
 ]
 
 flags = [flag for word in sys.argv[1:] for flag in word.split(";") if flag != "-I"]

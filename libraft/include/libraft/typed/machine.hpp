@@ -8,6 +8,20 @@
 
 namespace raft {
 
+template <class Key, class Value>
+class Scan;
+
+namespace detail {
+
+template <class Type>
+inline constexpr bool has_scan = false;
+template <template <class...> class Holder, class... Parts>
+inline constexpr bool has_scan<Holder<Parts...>> = (has_scan<Parts> || ...);
+template <class Key, class Value>
+inline constexpr bool has_scan<Scan<Key, Value>> = true;
+
+}  // namespace detail
+
 /// The result of a command's apply(), or an empty tuple if that is void.
 template <class Command>
 using Reply = typename detail::ReplyOf<Command>::Stored;
@@ -75,9 +89,9 @@ class TypedMachine {
   template <class Query>
   auto run(Query& query, [[maybe_unused]] Index applied) const {
     if constexpr (std::is_invocable_v<Query&, const State&, Index>) {
-      return std::invoke(query, state_, applied);
+      return call(query, state_, applied);
     } else {
-      return std::invoke(query, state_);
+      return call(query, state_);
     }
   }
   /// The same for Server::read_when(), whose notifier must be that of `watch`.
@@ -92,6 +106,14 @@ class TypedMachine {
   virtual typed::Store& store() = 0;
 
   State state_{};
+
+ private:
+  template <class Query, class... Arguments>
+  static auto call(Query& query, const Arguments&... arguments) {
+    using Result = std::remove_cvref_t<std::invoke_result_t<Query&, const Arguments&...>>;
+    static_assert(!detail::has_scan<Result>, "a scan must not leave its query: return its rows");
+    return std::invoke(query, arguments...);
+  }
 };
 
 /// Keeps the tables in a memory map. A restart rebuilds them from a snapshot and the log.
