@@ -13,7 +13,7 @@ import sys
 import threading
 import time
 import weakref
-from typing import TYPE_CHECKING, Any, Callable, Iterator, NamedTuple, Sequence
+from typing import TYPE_CHECKING, Any, Callable, Coroutine, Iterator, NamedTuple, Sequence
 
 # A copy of this file finds cache.py on the search path, also from within a package.
 if TYPE_CHECKING or __package__ == "kvserver_client":
@@ -32,6 +32,7 @@ _RENEWAL_SHARE = 1 / 3
 _JITTER_SHARE = 0.02  # The date may gain so much on the boot's clock without a sleep.
 _FAILOVER_SECONDS = 4  # Even with a shorter timeout, `acquire` must get past a node that hangs.
 _POLL_SECONDS = 2
+_OVERDUE_MAX = 64
 
 
 class LockLost(RuntimeError):
@@ -501,10 +502,11 @@ class _BaseLock:
         self._queues: dict[int, list[_Waiter]] = {}  # By process id.
         self._latest: _Lease | None = None
         self._blocks: list[_Lease] = []  # Of the open blocks, from the oldest.
+        self._overdue: list[_Lease] = []  # Of bare acquisitions that have ended without a release.
 
     def __getstate__(self) -> dict[str, Any]:
         """A copy does not hold the lock."""
-        return {**vars(self), "_queues": {}, "_latest": None, "_blocks": []}
+        return {**vars(self), "_queues": {}, "_latest": None, "_blocks": [], "_overdue": []}
 
     @property
     def number(self) -> int:
@@ -517,9 +519,13 @@ class _BaseLock:
         """Turns False before another client can get the lock. Only after a sleep does it wait."""
         return bool((lease := self._lease()) and lease.is_held())
 
-    def _grant(self, user: _User, lease: _Lease | None) -> bool:
+    def _grant(self, lease: _Lease | None, *users: _User) -> bool:
         if lease:
-            user.leases[self] = self._latest = lease
+            known = [*self._blocks, *(user.leases.get(self) for user in users)]
+            self._overdue = [each for each in (*self._overdue, self._latest)
+                             if each and not each.is_released and each not in known][-_OVERDUE_MAX:]
+            for user in users:
+                user.leases[self] = self._latest = lease
         return bool(lease)
 
     def _enter(self, can_run: Callable[[], bool] = lambda: True) -> None:
@@ -562,9 +568,9 @@ class _BaseLock:
         return lease
 
     def _lease(self) -> _Lease | None:
-        """A caller without a lease of its own may be a helper of the oldest open block."""
+        """A caller without a lease of its own may be a helper of the oldest unreleased one."""
         own = user.leases.get(self) if (user := _user.get()) else None
-        return next((each for each in (own, *self._blocks)
+        return next((each for each in (own, *self._overdue, *self._blocks)
                      if each and not each.is_released and each.pid == os.getpid()), self._latest)
 
 
@@ -599,7 +605,7 @@ class Lock(_BaseLock):
                 if not waiter.left():
                     return False
                 waiter.pause(functools.partial(concurrent.futures.wait, [waiter.is_first]), 60)
-            return self._grant(waiter.user, waiter.take())
+            return self._grant(waiter.take(), waiter.user)
 
     def release(self) -> bool:
         """Returns whether the caller held the lock until now."""
@@ -650,7 +656,12 @@ class AsyncLock(_BaseLock):
     def lost(self) -> _AsyncLoss:
         return _AsyncLoss(self._lease())
 
-    async def acquire(self, timeout: Seconds | None = None, *, blocking: bool = True) -> bool:
+    def acquire(self, timeout: Seconds | None = None, *,
+                blocking: bool = True) -> Coroutine[Any, Any, bool]:
+        """The lock is the caller's, also if `wait_for` runs the coroutine in another task."""
+        return self._acquire(_User.current(), timeout, blocking)
+
+    async def _acquire(self, caller: _User, timeout: Seconds | None, blocking: bool) -> bool:
         import asyncio
         with _Waiter(self, timeout, blocking) as waiter:
             while not waiter.is_first.done():
@@ -659,7 +670,9 @@ class AsyncLock(_BaseLock):
                 await asyncio.wait([asyncio.wrap_future(waiter.is_first)], timeout=min(left, 86400))
             taking = _in_own_thread(waiter.take)
             try:
-                return self._grant(waiter.user, await _result_of(taking, waiter.caller))
+                lease = await _result_of(taking, waiter.caller)
+                is_in_block = caller.leases.get(self) in self._blocks
+                return self._grant(lease, waiter.user, *([] if is_in_block else [caller]))
             except BaseException:
                 taking.add_done_callback(_free_unwanted)
                 raise

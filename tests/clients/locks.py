@@ -415,6 +415,7 @@ def a_lock_that_another_task_acquires_stays_usable_after_a_loss(node):
             same(await task.is_lost(), True)
             same([await asyncio.to_thread(lock.acquire), lock.is_held()], [True, True])
             expire(lock)
+            same(lock.release(), False)
         same([await asyncio.create_task(task.acquire()), await task.release()], [True, True])
         for _ in range(20):
             same([await asyncio.to_thread(each) for each in (lock.acquire, lock.release)],
@@ -423,6 +424,26 @@ def a_lock_that_another_task_acquires_stays_usable_after_a_loss(node):
     lock = Lock(patient(node.http), "again", 3600)
     task = AsyncLock(patient(node.http, kind=AsyncCache), "again/task", 3600)
     asyncio.run(use())
+
+
+def a_former_holder_that_acquired_through_a_helper_never_acts_for_its_successor(node):
+    async def is_fenced(lock, acquire):
+        async def successor():
+            await may_acquire.wait()
+            await acquire()
+
+        may_acquire = asyncio.Event()
+        other = asyncio.create_task(successor())
+        await acquire()
+        expire(lock)
+        may_acquire.set()
+        await other
+        return lock._latest.is_held() and not lock.is_held()
+
+    task = AsyncLock(patient(node.http, kind=AsyncCache), "helped/task", 3600)
+    lock = Lock(patient(node.http), "helped", 3600)
+    same([asyncio.run(is_fenced(task, lambda: asyncio.create_task(task.acquire()))),
+          asyncio.run(is_fenced(lock, lambda: asyncio.to_thread(lock.acquire)))], [True, True])
 
 
 def a_dropped_lock_keeps_no_memory_and_a_copy_holds_nothing(node):
@@ -558,6 +579,7 @@ CASES = [a_block_renews_its_lock_and_a_bare_acquire_does_not,
          a_former_holder_of_a_shared_lock_never_acts_for_its_successor,
          the_helpers_of_a_stalled_block_never_act_for_its_successor,
          a_lock_that_another_task_acquires_stays_usable_after_a_loss,
+         a_former_holder_that_acquired_through_a_helper_never_acts_for_its_successor,
          a_dropped_lock_keeps_no_memory_and_a_copy_holds_nothing, a_block_may_end_on_another_thread,
          only_a_wait_that_can_never_end_counts_as_nested,
          the_arguments_of_threadings_lock_are_understood_or_refused,
