@@ -435,7 +435,8 @@ def a_former_holder_that_acquired_through_a_helper_never_acts_for_its_successor(
         may_acquire = asyncio.Event()
         other = asyncio.create_task(successor())
         await acquire()
-        expire(lock)
+        lock._latest.is_gone = True
+        patient(node.http).delete(lock.key)
         may_acquire.set()
         await other
         return lock._latest.is_held() and not lock.is_held()

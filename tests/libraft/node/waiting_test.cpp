@@ -84,6 +84,7 @@ TEST_CASE("threads on all nodes take turns by waiting", "[node][server][waiting]
   test::Services services;
   services.start_cluster(3);
   std::vector<std::future<void>> threads;
+  threads.reserve(6);
   for (std::size_t own = 0; own < 6; ++own) {
     threads.push_back(std::async(std::launch::async, [&services, own] {
       const std::uint64_t id = own % 3 + 1;
@@ -110,6 +111,7 @@ TEST_CASE("timeouts race with applied batches", "[node][server][waiting]") {
     CHECK((*runs > 0) == (failure == "no failure"));
   }
   alone.server->stop();
+  writer.get();
 }
 
 // Would catch a watcher that waits for the entry after the one whose commit has failed.

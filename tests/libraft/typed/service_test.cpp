@@ -151,7 +151,7 @@ TEST_CASE("Asio's tokens get typed replies and whole errors", "[typed][service]"
   const auto node = raft::Node::open(context, options).value();
   const raft::AsyncService service(*node, {.founding = raft::bootstrap_alone()}, machine);
   std::string said;
-  boost::asio::co_spawn(context, converse(service), [&](auto, const std::string& text) {
+  boost::asio::co_spawn(context, converse(service), [&](const auto&, const std::string& text) {
     said = text;
     node->async_stop(1s, [](auto) {});
   });

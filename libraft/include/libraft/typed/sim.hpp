@@ -55,7 +55,8 @@ struct TypedSubject : Subject {
 
   /// Adds a Subject::check_command for the commands of one type.
   template <class Command>
-  void check_each(std::function<std::optional<std::string>(const Step<State, Command>&)> rule) {
+  void check_each(
+      const std::function<std::optional<std::string>(const Step<State, Command>&)>& rule) {
     check_command = [rule, other = std::move(check_command)](const Transition& made) {
       std::optional<std::string> broken;
       if (auto given = Codec<State>::template decode<Command>(made.entry.command)) {

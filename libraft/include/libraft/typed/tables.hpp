@@ -102,7 +102,9 @@ class [[nodiscard]] Scan {
   /// The same for at most `count` rows.
   std::vector<Item> first(std::size_t count) {
     std::vector<Item> items;
-    for (std::optional<Item> item; items.size() < count && (item = first());) {
+    while (items.size() < count) {
+      std::optional<Item> item = first();
+      if (!item) break;
       items.push_back(*std::move(item));
     }
     return items;
