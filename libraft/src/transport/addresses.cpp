@@ -48,9 +48,8 @@ Result<void> in_option(const std::string& option, const Result<void>& checked) {
 
 std::optional<std::uint64_t> parse_number(std::string_view text) {
   std::uint64_t value = 0;
-  const char* end = text.data() + text.size();
-  const auto [stop, error] = std::from_chars(text.data(), end, value);
-  if (text.empty() || error != std::errc{} || stop != end) return std::nullopt;
+  const auto [stop, error] = std::from_chars(text.begin(), text.end(), value);
+  if (text.empty() || error != std::errc{} || stop != text.end()) return std::nullopt;
   return value;
 }
 
@@ -107,6 +106,7 @@ Result<void> wire::check_newcomer(const Member& member) {
 
 Result<void> wire::check_addresses(const MembershipChange& change) {
   std::vector<std::string_view> addresses;
+  addresses.reserve(change.add_voters.size() + change.add_learners.size());
   for (const Member& member : change.add_voters) addresses.emplace_back(member.address);
   for (const Member& member : change.add_learners) addresses.emplace_back(member.address);
   for (const MemberUpdate& update : change.update) {

@@ -18,7 +18,8 @@ SpaceReclaimer::~SpaceReclaimer() {
 }
 
 void SpaceReclaimer::committed(std::uint64_t erased_keys) {
-  if ((erased_ += erased_keys) == 0 || is_running_ || !database_.is_short_of_space()) return;
+  erased_ += erased_keys;
+  if (erased_ == 0 || is_running_ || !database_.is_short_of_space()) return;
   if (thread_.joinable()) thread_.join();
   is_running_ = true;
   try {
