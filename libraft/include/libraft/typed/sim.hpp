@@ -45,7 +45,7 @@ struct TypedSubject : Subject {
   }
 
   /// Adds a Subject::check, which takes `const State&`. It skips nodes of the earlier release.
-  void check_state(std::function<std::optional<std::string>(const State&)> rule) {
+  void check_state(const std::function<std::optional<std::string>(const State&)>& rule) {
     check = [rule, other = std::move(check)](const StateMachine& checked) {
       const auto* const typed = dynamic_cast<const TypedMachine<State>*>(&checked);
       const std::optional<std::string> broken = typed ? rule(typed->state()) : std::nullopt;
