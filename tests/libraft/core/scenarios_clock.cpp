@@ -222,7 +222,8 @@ TEST_CASE("dates add at most a year", "[core][clock]") {
 
 // Catches an estimate of an earlier term. It would make up for an hour that was lost before a lock
 // was taken, and so end the lock an hour early.
-TEST_CASE("a voter that has missed a term does not make up for what that term has lost", "[core][clock]") {
+TEST_CASE("a voter that has missed a term does not make up for what that term has lost",
+          "[core][clock]") {
   Dated cluster;
   cluster.isolate(n3);
   cluster.crash(n1);

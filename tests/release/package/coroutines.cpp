@@ -60,8 +60,9 @@ asio::awaitable<void> vary(raft::Group& group, const Jobs& jobs) {
   co_await group.async_propose(job, raft::ProposeOptions({long_name, 1}), asio::use_awaitable);
   co_await group.async_propose(job, {{long_name, 2}}, asio::use_awaitable);
 
+  const raft::Session second(long_name, 2);
   const auto result =
-      co_await group.async_propose(job, session, raft::as_result(asio::use_awaitable));
+      co_await group.async_propose(job, second, raft::as_result(asio::use_awaitable));
   expect(result && result->reply == job, "a result has the reply");
 
   const auto all = co_await group.async_read(

@@ -144,7 +144,7 @@ TEST_CASE("the key-value store survives whole clusters under faults", "[sim][kv]
   CHECK(campaign.retries > 0);
   CHECK(campaign.proven > 1);
   CHECK(campaign.ghost_records > 0);
-  CHECK(campaign.versions == std::set<std::uint32_t>{1, 2, 3, 4, 5});
+  CHECK(campaign.versions == std::set<std::uint32_t>{1, 2, 3, 4, 5, 6});
   CHECK(campaign.wakings > 0);
   CHECK(campaign.pins > 50);
   CHECK(campaign.has_kept_promise);

@@ -170,10 +170,12 @@ void SharedGaps::clear() {
 // A batch may erase a key and put it again, so the second pass repeats the puts.
 void SharedGaps::note(const rocksdb::WriteBatch& batch, bool with_erasures) {
   if (gaps_.empty() && searches_.empty()) return;
-  BatchKeys keys([&gaps = gaps_, &searches = searches_, with_erasures](BytesView key, bool is_put) {
-    if (!is_put) return with_erasures ? gaps.erase(key) : void();
-    gaps.put(key);
-    for (Search* search : searches) {
+  Gaps* const gaps = &gaps_;
+  const std::list<Search*>* const searches = &searches_;
+  BatchKeys keys([gaps, searches, with_erasures](BytesView key, bool is_put) {
+    if (!is_put) return with_erasures ? gaps->erase(key) : void();
+    gaps->put(key);
+    for (Search* search : *searches) {
       if (search->from_ <= key && key < search->first_put_) search->first_put_ = key;
     }
   });
