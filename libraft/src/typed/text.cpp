@@ -61,31 +61,30 @@ std::string text_of(const Type& type, const void* object) {
 
 std::string shape_of(const Type& type, Form form, std::uint32_t version,
                      std::set<std::uint32_t>& seen) {
-  using Kind = Type::Kind;
-  if (type.kind == Kind::string) return "string";
-  if (type.kind == Kind::floating) return "double";
-  if (type.kind == Kind::integer) {
+  if (type.kind == Type::Kind::string) return "string";
+  if (type.kind == Type::Kind::floating) return "double";
+  if (type.kind == Type::Kind::integer) {
     if (!type.name.empty()) return std::string(type.name);
     return (type.is_signed ? 'i' : 'u') + std::to_string(8 * type.size);
   }
   std::string items;
   std::set<std::string_view> names;
   for (const Field& declared : type.fields) {
-    if (type.kind == Kind::record || type.kind == Kind::enumeration)
+    if (type.kind == Type::Kind::record || type.kind == Type::Kind::enumeration)
       claim_name(declared.name, names);
-    const bool is_sorted = form == Form::value || type.kind == Kind::enumeration;
+    const bool is_sorted = form == Form::value || type.kind == Type::Kind::enumeration;
     const Field& field = is_sorted ? type.fields[declared.sorted] : declared;
     if (field.since > version) continue;
     seen.insert(field.since);
     std::string item(field.name);
-    if (type.kind == Kind::enumeration) {
+    if (type.kind == Type::Kind::enumeration) {
       item += " = " + std::to_string(field.value);
     } else {
       item += (item.empty() ? "" : ": ") + shape_of(*field.type, form, version, seen);
     }
     if (field.since > 1) item += " since " + std::to_string(field.since);
     // Older rows read as the default, so another default would change what they mean.
-    if (field.since > 1 && type.kind == Kind::record) {
+    if (field.since > 1 && type.kind == Type::Kind::record) {
       Bytes bytes;
       type.with_new([&](const void* defaults) {
         Encoder{bytes, form, version}.object(*field.type, member(field, defaults));
@@ -94,9 +93,9 @@ std::string shape_of(const Type& type, Form form, std::uint32_t version,
     }
     add_item(items, item);
   }
-  if (type.kind == Kind::list) return std::string(type.name) + '<' + items + '>';
-  if (type.kind == Kind::tuple) return '(' + items + ')';
-  return (type.kind == Kind::enumeration ? "enum{" : "{") + items + '}';
+  if (type.kind == Type::Kind::list) return std::string(type.name) + '<' + items + '>';
+  if (type.kind == Type::Kind::tuple) return '(' + items + ')';
+  return (type.kind == Type::Kind::enumeration ? "enum{" : "{") + items + '}';
 }
 
 void claim_name(std::string_view name, std::set<std::string_view>& taken) {

@@ -15,6 +15,7 @@ Break = collections.namedtuple("Break", "test program symptom step")
 BREAKS = [
     Break("raftctl", "backups and stopped nodes, with the last release's tool", "a newer version",
           "`raftctl` of 0.14.0"),
+    Break("library", "coroutines", "a result has the reply", "its number 1 gets `session_expired`"),
 ]
 TESTS = ("surface", "raftctl", "library", "clients")
 

@@ -77,7 +77,11 @@ class Counters final : public MemoryMachine {
   Counters(Mistake mistake, std::uint32_t release, std::shared_ptr<Globals> globals)
       : mistake_(mistake), release_(release), globals_(std::move(globals)) {
     if (has(reads_setting)) keys_max_ = globals_->random() % 8;
-    if (has(imports_dump_at_start) && globals_->random() % 2 == 0) counts_["dumped"] = 1;
+    import_dump();
+  }
+
+  void import_dump() {
+    if (has(imports_dump_at_start) && globals_->random() % 2 == 0) ++counts_["dumped"];
   }
 
   bool has(Mistake mistake) const { return mistake_ == mistake; }
@@ -202,7 +206,10 @@ class StoredCounters final : public Journal {
  public:
   StoredCounters(const std::string& folder, Counters fresh)
       : Journal(folder, Bug::none), counters(std::move(fresh)), committed_(counters.stored()) {
-    if (const Bytes found = row(state_key); !found.empty()) counters.parse(committed_ = found);
+    if (const Bytes found = row(state_key); !found.empty()) {
+      counters.parse(committed_ = found);
+      counters.import_dump();
+    }
   }
 
   Bytes apply(const AppliedEntry& entry) override {
