@@ -226,7 +226,7 @@ void Nemesis::strike_process(const Action& action, NodeId node, GroupId group) {
 /// The pauses let the remaining nodes begin terms that the stopped ones miss.
 void Nemesis::begin_outage(const Action& action, NodeId first) {
   std::vector<NodeId> order = world_.ids();
-  std::ranges::rotate(order, std::ranges::find(order, first));
+  std::rotate(order.begin(), std::ranges::find(order, first), order.end());
   const Duration pause = milliseconds(action.amount * 7 % 400);
   Duration delay{0};
   for (const NodeId id : order) {
@@ -236,7 +236,8 @@ void Nemesis::begin_outage(const Action& action, NodeId first) {
     });
     delay += pause;
   }
-  std::ranges::rotate(order, order.begin() + static_cast<long>(action.amount % order.size()));
+  const auto first_back = order.begin() + static_cast<long>(action.amount % order.size());
+  std::rotate(order.begin(), first_back, order.end());
   world_.later(delay + milliseconds(50), [this, order, pause, minutes = action.amount] {
     if (may_strike()) pass_outage(std::chrono::minutes(minutes));
     for (int place = 0; const NodeId id : order) start_later(id, 2 * pause * place++);
