@@ -183,8 +183,9 @@ class StateMachine {
 
   /// Handles all that is due at `entry.time`, which may be nothing. Deterministic, like apply(),
   /// but `entry.command` is empty, and readers of the log do not see the entry. While there is a
-  /// deadline, it is also called first in each term, before any linearizable read. If the deadline
-  /// does not advance, calls slow down to one a second. Needs version 4 of the library.
+  /// deadline, it is also called first in each term, before any linearizable read. While the
+  /// deadline does not advance, it is called each tick, and after 50,000 calls once a second. Needs
+  /// version 4 of the library.
   ///
   /// A command can come between the deadline and this call, so apply() still compares with
   /// `entry.time`.
