@@ -1,8 +1,10 @@
 # The store: commands and the replicated map over its engines. Knows no HTTP.
 find_package(OpenSSL REQUIRED)
 add_library(kvserver_store OBJECT
-  store/command.cpp store/eviction_order.cpp store/heap.cpp store/history.cpp store/machine.cpp
-  store/old_rules.cpp store/records.cpp store/store.cpp store/store_choice.cpp)
+  store/command.cpp store/eviction_order.cpp store/fill_claims.cpp store/ghosts.cpp store/heap.cpp
+  store/history.cpp store/keys.cpp store/lifetime.cpp store/machine.cpp store/published_state.cpp
+  store/records.cpp store/room.cpp store/segments.cpp store/store.cpp store/store_choice.cpp
+  store/old/early_room.cpp store/old/ghost_buckets.cpp store/old/rules.cpp store/old/upgrade.cpp)
 target_include_directories(kvserver_store PUBLIC ${PROJECT_SOURCE_DIR})
 target_link_libraries(kvserver_store PUBLIC raft_util_headers ${CMAKE_DL_LIBS} PRIVATE libraft_flags)
 

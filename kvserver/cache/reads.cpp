@@ -163,7 +163,7 @@ raft::Result<PageCost> fill(const Store& store, const Range& range, std::size_t 
     if (!folder.empty()) return add(listing.folders.emplace_back(folder).size());
     ++listing.count;
     const bool expires = item.expires != LogTime{};
-    const std::uint64_t size = State::cost_of(key, item.value.size(), expires);
+    const std::uint64_t size = State::cost_of(key, item);
     listing.bytes += size;
     if (expires && (++listing.expiring == 1 || item.expires < listing.first_deadline)) {
       listing.first_deadline = item.expires;

@@ -1,12 +1,12 @@
-// command   := format:u8=1..2 ( request begun? )? operation*         (format 2 from version 5 on)
-// request   := 0x80 fingerprint:u64                                  (from version 2 on)
-// begun     := 0x82 index:u64                                        (from version 4 on)
-// operation := kind:u8 options? condition ttl:u64 key_length:u16 value_length:u32 key value
-// options   := u8: Pin, plus 4 for keeps_ttl                         (in format 2; not all are 0)
-// condition := 0 | 1 since:u64 | 2
-// marks     := ( expires:u64 key_length:u16 key )*                   (the value of mark_read)
-// replies   := request? reply*                                       (request: if remembered)
-// reply     := outcome:u8 change_index:u64 ( ttl:u64 value_length:u32 value )?     (if it is found)
+// command   := format:u8=1..3 ( request begun? )? operation*         (2 from version 5, 3 from 6
+// on) request   := 0x80 fingerprint:u64                                  (from version 2 on) begun
+// := 0x82 index:u64                                        (from version 4 on) operation := kind:u8
+// options? condition ttl:u64 key_length:u16 value_length:u32 key value options   := u8: Pin, plus 4
+// for keeps_ttl                         (from format 2 on; there not all 0) condition := 0 | 1
+// since:u64 | 2 | 3 since:u64                     (3: once or more in format 3) marks     := (
+// expires:u64 key_length:u16 key )*                   (the value of mark_read) replies   :=
+// request? reply*                                       (request: if remembered) reply     :=
+// outcome:u8 change_index:u64 ( ttl:u64 value_length:u32 value )?     (if it is found)
 //            | 0x81 change_index:u64 ttl:u64                         (found, and remembered)
 //
 // The top bit of a reply's ttl says that the key is pinned.
@@ -31,6 +31,7 @@ using raft::util::Writer;
 
 constexpr std::uint8_t plain_format = 1;
 constexpr std::uint8_t options_format = 2;
+constexpr std::uint8_t claims_format = 3;
 constexpr std::uint8_t keeps_ttl_option = 4;
 constexpr std::uint64_t pinned_reply_bit = std::uint64_t{1} << 63;
 constexpr std::uint8_t request_mark = 0x80;
@@ -64,10 +65,22 @@ std::uint8_t options_of(const Operation& operation) {
 }
 
 std::uint8_t format_of(const Command& command) {
+  const auto is_claimed = [](const Operation& operation) {
+    return std::holds_alternative<Claimed>(operation.condition);
+  };
+  if (std::ranges::any_of(command, is_claimed)) return claims_format;
   return has_options(command) ? options_format : plain_format;
 }
 
-Condition read_condition(Reader& in) {
+// Absent: no version has it yet.
+std::optional<std::uint32_t> first_version_of(std::uint8_t format) {
+  if (format == plain_format) return 1;
+  if (format == options_format) return pins_version;
+  if (format == claims_format) return fills_version;
+  return std::nullopt;
+}
+
+Condition read_condition(Reader& in, std::uint8_t format) {
   switch (in.u8()) {
     case 0:
       return Always{};
@@ -75,6 +88,9 @@ Condition read_condition(Reader& in) {
       return Unchanged{{in.u64()}};
     case 2:
       return Exists{};
+    case 3:
+      if (format == claims_format) return Claimed{{in.u64()}};
+      [[fallthrough]];
     default:
       in.fail();
       return Always{};
@@ -89,10 +105,10 @@ std::optional<std::uint32_t> first_version_of(Kind kind) {
 
 Operation read_operation(Kind kind, std::uint8_t format, Reader& in) {
   Operation operation{kind};
-  const std::uint8_t options = format == options_format ? in.u8() : 0;
+  const std::uint8_t options = format != plain_format ? in.u8() : 0;
   operation.pin = static_cast<Pin>(options % keeps_ttl_option);
   operation.keeps_ttl = (options & keeps_ttl_option) != 0;
-  operation.condition = read_condition(in);
+  operation.condition = read_condition(in, format);
   const auto ttl = in.u64();
   operation.ttl = raft::Duration(static_cast<std::int64_t>(ttl));
   const auto key_length = in.u16();
@@ -111,8 +127,8 @@ Operation read_operation(Kind kind, std::uint8_t format, Reader& in) {
 // The size of the operation with which `rest` begins, or of `rest` if that is shorter. It checks no
 // field, since read_operation() would make each batch more than 1 % dearer.
 std::size_t operation_bytes(BytesView rest, std::uint8_t format) {
-  const std::size_t condition = format == options_format ? 2 : 1;
-  const bool has_since = rest.size() > condition && rest[condition] == 1;
+  const std::size_t condition = format >= options_format ? 2 : 1;
+  const bool has_since = rest.size() > condition && (rest[condition] & 1) != 0;
   const std::size_t lengths = condition + 1 + (has_since ? 8 : 0) + 8;
   const std::size_t key = lengths + 2 + 4;
   if (rest.size() < key) return rest.size();
@@ -161,10 +177,12 @@ Bytes encode(const Command& command, Fingerprint fingerprint, std::optional<Inde
   }
   for (const Operation& operation : command) {
     out.u8(static_cast<std::uint8_t>(operation.kind));
-    if (format == options_format) out.u8(options_of(operation));
+    if (format != plain_format) out.u8(options_of(operation));
     out.u8(static_cast<std::uint8_t>(operation.condition.index()));
     if (const auto* unchanged = std::get_if<Unchanged>(&operation.condition)) {
       out.u64(unchanged->since.value);
+    } else if (const auto* claimed = std::get_if<Claimed>(&operation.condition)) {
+      out.u64(claimed->since.value);
     }
     out.u64(static_cast<std::uint64_t>(operation.ttl.count()));
     out.u16(static_cast<std::uint16_t>(operation.key.size()));
@@ -192,8 +210,7 @@ std::size_t count_operations(BytesView bytes) {
 raft::Result<Command> decode_command(BytesView bytes, std::uint32_t version) {
   Reader in(bytes);
   const std::uint8_t format = in.u8();
-  const bool is_known =
-      format == plain_format || (format == options_format && has(version, Feature::pins));
+  const bool is_known = first_version_of(format).value_or(version + 1) <= version;
   if (in.ok() && !is_known) return newer_command("format", format, version);
   if (in.ok() && has(version, Feature::fingerprints) && begins_with_request(bytes.substr(1))) {
     in.take(request_bytes);
@@ -216,12 +233,11 @@ raft::Result<Command> decode_command(BytesView bytes, std::uint32_t version) {
 std::optional<std::uint32_t> version_of(BytesView bytes) {
   Reader in(bytes);
   const std::uint8_t format = in.u8();
-  if (in.ok() && format != plain_format && format != options_format) return std::nullopt;
-  std::uint32_t version = 1;
+  if (in.ok() && !first_version_of(format)) return std::nullopt;
+  std::uint32_t version = first_version_of(format).value_or(1);
   const auto needs = [&version](auto first) {
     version = std::max(version, static_cast<std::uint32_t>(first));
   };
-  if (format == options_format) needs(Feature::pins);
   if (in.ok() && begins_with_request(bytes.substr(1))) {
     in.take(request_bytes + (has_begun(bytes) ? begun_bytes : 0));
     needs(has_begun(bytes) ? Feature::new_attempts : Feature::fingerprints);

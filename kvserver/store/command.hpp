@@ -24,6 +24,8 @@ inline constexpr std::uint32_t machine_version = 6;
 inline constexpr std::uint32_t writable_version = 4;
 /// The first version that has pins, Operation::keeps_ttl and Machine::on_time().
 inline constexpr std::uint32_t pins_version = 5;
+/// The first version that has claims of fills, and in which a touch can end a pin.
+inline constexpr std::uint32_t fills_version = 6;
 
 // Parts of the format: every replica must refuse the same commands.
 
@@ -51,7 +53,12 @@ struct Unchanged {
 struct Exists {
   bool operator==(const Exists&) const = default;
 };
-using Condition = std::variant<Always, Unchanged, Exists>;
+/// The key is absent, and has not been written or deleted since the claim_fill at `since`.
+struct Claimed {
+  Index since;
+  bool operator==(const Claimed&) const = default;
+};
+using Condition = std::variant<Always, Unchanged, Exists, Claimed>;
 
 enum class Kind : std::uint8_t {
   put = 1,    ///< The key gets the value, and the time to live or none.
@@ -64,6 +71,9 @@ enum class Kind : std::uint8_t {
                  ///< erased_at_once.
   set_limit,     ///< Bounds State::bytes by `value`, in digits; 0: no bound. Without a key.
   mark_read,     ///< Version 2. Counts the keys in `value`, see append_mark(), as used. No key.
+  claim_fill,    ///< Version 6. A client begins to compute the key's value; see Claimed.
+  cancel_fills,  ///< Version 6. Ends the claims of the keys that begin with `key`, as if it had
+                 ///< erased them.
 };
 
 /// What the decoder and the cache must know about a kind of operation.
@@ -93,6 +103,10 @@ constexpr KindTraits traits_of(Kind kind) {
       return {.since = 1};
     case Kind::mark_read:
       return {.since = 2};
+    case Kind::claim_fill:
+      return {.since = fills_version, .needs_key = true};
+    case Kind::cancel_fills:
+      return {.since = fills_version, .erases = true};
   }
   return {};
 }
@@ -102,7 +116,13 @@ constexpr KindTraits traits_of(Kind kind) {
 inline constexpr raft::Duration short_ttl = std::chrono::minutes(1);
 inline bool is_short_ttl(raft::Duration ttl) { return ttl.count() != 0 && ttl <= short_ttl; }
 
-/// Whether a put, an increment or a touch pins its key. Only a put can end a pin.
+/// From version 6 on, a write with so many bytes at most that requires its key to be absent may do
+/// so with a longer time to live. Parts of the format.
+inline constexpr std::size_t lock_value_bytes_max = 256;
+inline constexpr raft::Duration lock_ttl_max = std::chrono::hours(1);
+
+/// Whether a put, an increment or a touch pins its key. A put can end a pin, and from version 6 on
+/// so can a touch with `no`.
 enum class Pin : std::uint8_t {
   /// If the time to live is short. Format 1 has only this value. A node proposes that format until
   /// it hears of version 5, and its client may then rely on the protection that version 4 gives.

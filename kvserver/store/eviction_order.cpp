@@ -1,13 +1,11 @@
 // Chooses which keys to evict. Keys wait in two LRU queues: `probation` for new keys, and `proven`
-// for reused ones. The state is stored in the ordered map as these records (map key -> value):
+// for reused ones. Loose keys are stored in the ordered map as these records (map key -> value):
 //
 // "q" place key -> expires:u64
 //     A key in a queue.
 // "e" deadline key -> (place cost:u32?)?
 //     A key's expiry record (see records.cpp). `place` is present if the key is queued. `cost`, the
 //     item's size in bytes, is present if the key was queued in cluster version 3 or later.
-// "g" bucket:u64 -> ghost:u32*
-//     Hashes of evicted keys, oldest first. Bit 0 of a hash names the queue that evicted the key.
 // "h" -> key
 //     The cursor of sweep(): the map key of the last "e" record that it has visited.
 //
@@ -17,10 +15,8 @@
 #include "kvserver/store/eviction_order.hpp"
 
 #include <algorithm>
-#include <bit>
 #include <boost/endian/conversion.hpp>
 #include <utility>
-#include <vector>
 
 #include <libraft/bytes.hpp>
 
@@ -28,27 +24,17 @@ namespace kv {
 namespace {
 
 constexpr BytesView queue_prefix = "q";
-constexpr BytesView ghost_prefix = "g";
 constexpr BytesView sweep_key = "h";
 constexpr std::size_t place_bytes = 9;
-// The size in bytes assumed for an item that was queued in cluster version 2, which did not store
-// sizes. A tiny item costs about this much, including its fixed overhead (State::cost_of()).
-constexpr std::uint64_t unknown_cost = 256;
 
 constexpr std::size_t heads_read_ahead = 4;
 // sweep() looks for keys that are in no eviction queue. To limit its work per log entry, it pauses
 // after skipping this many keys that are already queued.
 constexpr std::size_t swept_max = 1024;
 
-// Hashes of evicted keys, called ghosts, are stored in buckets. These constants limit the ghosts to
-// 30% of the number of keys. Both eviction queues use the same buckets, so that ghosts from either
-// queue are kept equally long.
-constexpr std::uint64_t keys_per_bucket = 80;
-constexpr std::size_t ghosts_per_bucket = 24;
-
 // `patience` is how many times longer a key may stay idle in the `proven` queue (reused keys) than
 // in the `probation` queue (new keys). A value of 1 gives plain LRU. It is a fixed-point number
-// with 32 fractional bits, between 0.5 and 16. enter_new() adapts it to the workload; a larger
+// with 32 fractional bits, between 0.5 and 16. queue_for_new() adapts it to the workload; a larger
 // `patience_step` makes it adapt faster.
 constexpr std::uint64_t patience_min = std::uint64_t{1} << 31;
 constexpr std::uint64_t patience_max = 32 * patience_min;
@@ -64,7 +50,7 @@ constexpr std::uint64_t scan_share = 8;
 constexpr std::uint64_t new_keys_per_reuse = 8;
 constexpr std::uint64_t probation_share_min = 10;
 
-Bytes place_of(EvictionOrder::Queue queue, std::uint64_t used) {
+Bytes place_of(Queue queue, std::uint64_t used) {
   Bytes place(1, static_cast<char>(queue));
   raft::util::Writer(place).u64(boost::endian::endian_reverse(used));
   return place;
@@ -74,54 +60,16 @@ Bytes queue_key(BytesView place, BytesView key) {
   return Bytes(queue_prefix).append(place).append(key);
 }
 
-// Remembers an evicted key by a hash, `fingerprint`. Fingerprints are grouped in buckets, and
-// `record` is the key under which the ordered map stores this one's bucket.
-struct Ghost {
-  Bytes record;
-  std::uint32_t fingerprint;  // Bit 0 is reserved for the id of the queue that evicted the key.
-};
-
-Ghost ghost_of(BytesView key, std::uint64_t keys) {
-  // Hash with FNV-1a, then mix the result. Without the mixing, the key's last bytes would barely
-  // affect the upper bits.
-  std::uint64_t hash = 0xcbf29ce484222325;
-  for (const char byte : key) hash = (hash ^ static_cast<unsigned char>(byte)) * 0x100000001b3;
-  hash = (hash ^ (hash >> 32)) * 0x9e3779b97f4a7c15;
-  hash ^= hash >> 32;
-  // Choose the bucket by linear hashing, so that few hashes map to a different bucket when the
-  // number of keys changes.
-  const std::uint64_t buckets = std::max<std::uint64_t>(keys / keys_per_bucket, 1);
-  const std::uint64_t half = std::bit_floor(buckets);
-  std::uint64_t bucket = hash % (2 * half);
-  if (bucket >= buckets) bucket -= half;
-  Ghost ghost{Bytes(ghost_prefix), static_cast<std::uint32_t>(hash >> 32) & ~std::uint32_t{1}};
-  raft::util::Writer(ghost.record).u64(bucket);
-  return ghost;
-}
-
-std::vector<std::uint32_t> decode_ghosts(BytesView bytes) {
-  raft::util::Reader in(bytes);
-  std::vector<std::uint32_t> ghosts(bytes.size() / sizeof(std::uint32_t));
-  for (std::uint32_t& ghost : ghosts) ghost = in.u32();
-  return ghosts;
-}
-
-Bytes encode_ghosts(const std::vector<std::uint32_t>& ghosts) {
-  Bytes bytes;
-  raft::util::Writer out(bytes);
-  for (const std::uint32_t ghost : ghosts) out.u32(ghost);
-  return bytes;
-}
-
 }  // namespace
 
-std::optional<EvictionOrder::Queue> EvictionOrder::leave(BytesView record) {
+std::optional<Queue> EvictionOrder::leave(BytesView record) {
   if (queued() == 0) return std::nullopt;
   const BytesView value = map_.find(record).value_or(BytesView());
   if (value.size() < place_bytes) return std::nullopt;
   const Queue queue = value.front() == probation ? probation : proven;
   const Bytes in_queue = queue_key(value.substr(0, place_bytes), read_deadline(record).key);
-  if (rules_.weighs_keys) state_.order.queued_bytes[queue] -= weight_in(value);
+  if (rules_.weighs_keys)
+    state_.order.queued_bytes[queue] -= value.size() > place_bytes ? cost_in(value) : unknown_cost;
   map_.erase(in_queue);
   --state_.order.queued[queue];
   return queue;
@@ -131,24 +79,13 @@ std::uint64_t EvictionOrder::cost_in(BytesView value) {
   return value.size() > place_bytes ? raft::util::Reader(value.substr(place_bytes)).u32() : 0;
 }
 
-std::uint64_t EvictionOrder::weight_in(BytesView value) {
-  return value.size() > place_bytes ? cost_in(value) : unknown_cost;
-}
-
-void EvictionOrder::begin_to_weigh() {
+Queue EvictionOrder::queue_for_new(BytesView key, std::uint64_t cost) {
   OrderState& order = state_.order;
-  order.queued_bytes = {order.queued[probation] * unknown_cost,
-                        order.queued[proven] * unknown_cost};
-  order.unused_run *= unknown_cost;
-}
-
-Bytes EvictionOrder::enter_new(const Deadline& key, std::uint64_t cost) {
-  OrderState& order = state_.order;
-  const std::optional<Return> ghost = take_ghost(key.key);
+  const std::optional<Ghosts::Return> ghost = ghosts_->take(key);
   if (!ghost) {
     const std::uint64_t run_max = 2 * (total_weight() / scan_share + weight_of(cost));
     order.unused_run = std::min(order.unused_run + weight_of(cost), run_max);
-    return enter(key, cost, probation);
+    return probation;
   }
   // This key was evicted recently and is being written again. Make the queue that evicted it keep
   // keys longer: a higher `patience` favours `proven`, and a lower one favours `probation`.
@@ -164,13 +101,11 @@ Bytes EvictionOrder::enter_new(const Deadline& key, std::uint64_t cost) {
     order.patience = std::max(order.patience - step, patience_min);
     note_reuse(cost);
   }
-  return enter(key, cost, proven);
+  return proven;
 }
 
-Bytes EvictionOrder::enter_used(const Deadline& key, std::uint64_t cost,
-                                std::optional<Queue> from) {
-  if (from == probation) note_reuse(cost);
-  return enter(key, cost, proven);
+void EvictionOrder::note_use(std::uint64_t cost, std::optional<Queue> left) {
+  if (left == probation) note_reuse(cost);
 }
 
 Bytes EvictionOrder::enter(const Deadline& key, std::uint64_t cost, Queue queue) {
@@ -207,31 +142,7 @@ bool EvictionOrder::is_scanning() const {
 }
 
 void EvictionOrder::note_evicted(const Candidate& victim) {
-  const Ghost ghost = ghost_of(victim.key, state_.expiring);
-  const std::optional<BytesView> bucket = map_.find(ghost.record);
-  if (!bucket) ++state_.order.ghost_records;
-  std::vector<std::uint32_t> ghosts = decode_ghosts(bucket.value_or(BytesView()));
-  if (ghosts.size() >= ghosts_per_bucket) ghosts.erase(ghosts.begin());
-  ghosts.push_back(ghost.fingerprint | victim.queue.value_or(probation));
-  map_.put(ghost.record, encode_ghosts(ghosts)).value();
-}
-
-// Removes the key's ghost (the hash recorded when it was evicted). Returns the queue that evicted
-// the key and the ghost counts of its bucket, or nothing if the key has no ghost.
-std::optional<EvictionOrder::Return> EvictionOrder::take_ghost(BytesView key) {
-  if (state_.order.ghost_records == 0) return std::nullopt;
-  const Ghost ghost = ghost_of(key, state_.expiring);
-  std::vector<std::uint32_t> ghosts = decode_ghosts(map_.find(ghost.record).value_or(BytesView()));
-  const auto found = std::ranges::find_if(
-      ghosts, [&](std::uint32_t other) { return other >> 1 == ghost.fingerprint >> 1; });
-  if (found == ghosts.end()) return std::nullopt;
-  const Queue queue = (*found & 1) == 0 ? probation : proven;
-  const auto others =
-      std::ranges::count_if(ghosts, [queue](std::uint32_t other) { return (other & 1) != queue; });
-  const Return returned{queue, static_cast<std::uint64_t>(others), ghosts.size()};
-  ghosts.erase(found);
-  map_.put(ghost.record, encode_ghosts(ghosts)).value();
-  return returned;
+  ghosts_->add(victim.key, victim.queue.value_or(probation));
 }
 
 void EvictionOrder::note_unqueued() { set_sweep(OrderState::not_begun); }
@@ -252,14 +163,9 @@ std::optional<EvictionOrder::Candidate> EvictionOrder::Candidates::next() {
     are_left_ = state.order.sweep != OrderState::finished;
     if (are_left_) return std::nullopt;
   }
-  const Head* const fresh = head_of(probation);
-  const Head* const used = head_of(proven);
-  if (fresh == nullptr && used == nullptr) {
-    are_left_ = order_.queued() != 0 || state.order.sweep != OrderState::finished;
-    return std::nullopt;
-  }
-  Queue queue = fresh != nullptr ? probation : proven;
-  if (fresh != nullptr && used != nullptr && !order_.is_scanning()) {
+  const std::optional<Oldest> fresh = oldest_of(probation);
+  const std::optional<Oldest> used = oldest_of(proven);
+  if (fresh && used && !order_.is_scanning()) {
     // Evict from `proven` if its head has been idle more than `patience` times as long as the head
     // of `probation`. Idle time is measured in log entries.
     //
@@ -268,7 +174,30 @@ std::optional<EvictionOrder::Candidate> EvictionOrder::Candidates::next() {
     const std::uint64_t idle = (state.applied.value - used->used.value) << 8;
     const std::uint64_t allowed =
         (state.applied.value - fresh->used.value) * (state.order.patience >> 24);
-    if (idle > allowed) queue = proven;
+    if (idle > allowed) return take(proven, used->is_packed);
+  }
+  if (fresh) return take(probation, fresh->is_packed);
+  if (used) return take(proven, used->is_packed);
+  are_left_ =
+      order_.queued() != 0 || state.segments.keys != 0 || state.order.sweep != OrderState::finished;
+  return std::nullopt;
+}
+
+std::optional<EvictionOrder::Candidates::Oldest> EvictionOrder::Candidates::oldest_of(Queue queue) {
+  const Head* const loose = loose_head_of(queue);
+  const std::optional<Segments::Use> packed = order_.segments_.front(queue);
+  const Index limit = loose != nullptr ? loose->used : order_.state_.applied;
+  if (packed && packed->used < limit) return Oldest{packed->used, true};
+  if (loose != nullptr) return Oldest{loose->used, false};
+  return std::nullopt;
+}
+
+EvictionOrder::Candidate EvictionOrder::Candidates::take(Queue queue, bool is_packed) {
+  if (is_packed) {
+    const Segments::Use use = order_.segments_.front(queue).value_or(Segments::Use());
+    Candidate candidate{Bytes(use.key), use.expires, queue, use.value_bytes};
+    order_.segments_.pop_front(queue);
+    return candidate;
   }
   Head head = std::move(heads_[queue].front());
   heads_[queue].pop_front();
@@ -300,7 +229,7 @@ std::optional<EvictionOrder::Candidate> EvictionOrder::Candidates::sweep() {
   return found;
 }
 
-const EvictionOrder::Candidates::Head* EvictionOrder::Candidates::head_of(Queue queue) {
+const EvictionOrder::Candidates::Head* EvictionOrder::Candidates::loose_head_of(Queue queue) {
   std::deque<Head>& heads = heads_[queue];
   const State& state = order_.state_;
   if (heads.empty() && state.order.queued[queue] != 0) {

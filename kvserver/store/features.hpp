@@ -1,5 +1,5 @@
 // The features that each cluster version adds to the cache's state machine. Only the formats and
-// old_rules.cpp ask for them; the machine follows its Rules.
+// the folder old ask for them; the machine follows its Rules.
 #pragma once
 
 #include <cstdint>
@@ -27,6 +27,8 @@ enum class Feature : std::uint8_t {
   new_attempts = 4,
   /// Commands have format 2. A pin protects a key from eviction, and its last minute does not.
   pins = pins_version,
+  /// Small keys share the records of their deadlines and of the eviction order.
+  segments = 6,
 };
 
 constexpr bool has(std::uint64_t version, Feature feature) {

@@ -8,6 +8,7 @@
 
 #include "kvserver/store/features.hpp"
 #include "kvserver/store/heap.hpp"
+#include "kvserver/store/old/upgrade.hpp"
 
 namespace kv {
 namespace {
@@ -139,11 +140,11 @@ class VolatileMachine final : public raft::StateMachine {
     machine_.publish();
   }
   std::unique_ptr<raft::SnapshotReader> capture() override {
-    machine_.save(machine_.state().applied);
+    machine_.save(machine_.published().applied());
     return std::make_unique<CountedCapture>(map_.capture(count_records), captures_);
   }
   std::unique_ptr<raft::SnapshotReader> capture_for_digest() override {
-    machine_.save(machine_.state().applied);
+    machine_.save(machine_.published().applied());
     return std::make_unique<CountedCapture>(comparable_bytes(map_), captures_);
   }
   Result<void> restore(raft::SnapshotReader& snapshot) override {
@@ -363,7 +364,7 @@ Result<bool> Store::can_evict(std::uint64_t bytes, const Command& command) const
   if (known.first_deadline() <= known.time) return true;  // Keys that are due go first.
   const std::uint64_t protected_until = std::max(known.time, known.pins.protected_until) +
                                         nanoseconds({rules_of(known.version).protected_time});
-  std::uint64_t found = 0;
+  std::uint64_t found = known.segments.bytes;  // The state machine leaves out the command's own.
   std::vector<Bytes> records;
   auto read = map_->scan({deadline_prefix, {}, true}, [&](BytesView record, BytesView) {
     const Deadline deadline = read_deadline(record);
@@ -443,7 +444,7 @@ std::optional<Bytes> next_tick(const State& state, LogTime now, std::uint64_t li
   const bool is_due = state.first_deadline() <= time;
   const bool is_above = state.limit != 0 && state.bytes > state.limit && state.full == 0;
   const bool is_late = state.expiring != 0 && time - state.time >= nanoseconds({tick_interval});
-  if (!is_due && !is_above && !is_late && state.pins.is_counting == 0) return std::nullopt;
+  if (!is_due && !is_above && !is_late && !old::is_upgrading(state)) return std::nullopt;
   return encode(Command{});
 }
 

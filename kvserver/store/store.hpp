@@ -112,15 +112,15 @@ class Store {
   std::optional<std::size_t> repack(Bytes& cursor);
 
   /// As reads see it.
-  State state() const { return machine_.state(); }
+  State state() const { return machine_.published().state(); }
   /// The last entry that they see.
-  Index applied() const { return machine_.applied(); }
-  /// See Machine::take_peak_bytes().
-  std::uint64_t take_peak_bytes() { return machine_.take_peak_bytes(); }
-  /// See Machine::writes().
-  std::uint64_t writes() const { return machine_.writes(); }
-  /// See Machine::now().
-  LogTime now() const { return machine_.now(); }
+  Index applied() const { return machine_.published().applied(); }
+  /// See PublishedState::take_peak_bytes().
+  std::uint64_t take_peak_bytes() { return machine_.published().take_peak_bytes(); }
+  /// See PublishedState::writes().
+  std::uint64_t writes() const { return machine_.published().writes(); }
+  /// See PublishedState::now().
+  LogTime now() const { return machine_.published().now(); }
 
   /// What has changed lately, as soon as reads see it. Begins anew with each life of the process
   /// and with each restored snapshot.
@@ -140,7 +140,7 @@ class Store {
 };
 
 /// What the leader has to propose so that time passes for the store when nothing else is written:
-/// keys are due, above the bound, or still to be counted; for a minute no entry has told the time;
+/// keys are due, above the bound, or still to be upgraded; for a minute no entry has told the time;
 /// or the bound is another than `limit`. Absent: nothing. `now` as Store::now(). Pure.
 std::optional<Bytes> next_tick(const State& state, LogTime now, std::uint64_t limit);
 

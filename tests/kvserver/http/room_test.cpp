@@ -11,6 +11,7 @@
 #include "kvserver/daemon/cores.hpp"
 #include "kvserver/daemon/data_folder.hpp"
 #include "kvserver/daemon/system.hpp"
+#include "kvserver/store/old/upgrade.hpp"
 #include "tests/kvserver/http/service_fixture.hpp"
 
 namespace http_test::room_cases {
@@ -68,7 +69,8 @@ TEST_CASE("an evictable key that cannot fit beside too few evictable keys is ref
 TEST_CASE("a key that cannot fit is refused while the keys of version 4 are being counted",
           "[http][cache][evict]") {
   Limited f(4);
-  for (std::size_t key = 0; key < 2 * counted_at_once; ++key) f.store("a" + std::to_string(key), 0);
+  for (std::size_t key = 0; key < 2 * old::counted_at_once; ++key)
+    f.store("a" + std::to_string(key), 0);
   f.store("permanent", 600'000);
   f.backend.state.version = FakeBackend::newest;
   f.store("login", 100, 1h);

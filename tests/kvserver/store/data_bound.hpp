@@ -27,7 +27,7 @@ inline std::optional<std::string> check_sums(Store& store) {
   records->walk({data_prefix}, [&](BytesView record, BytesView bytes) {
     const ItemView item = read_item(bytes);
     const bool expires = item.expires != LogTime{};
-    const std::uint64_t cost = State::cost_of(record.substr(1), item.value.size(), expires);
+    const std::uint64_t cost = State::cost_of(record.substr(1), item);
     if (!expires) counted.permanent_bytes += cost;
     if (expires && item.is_pinned) counted.bytes += cost;
     if (expires && item.is_pinned) ++counted.keys;
@@ -65,7 +65,7 @@ inline std::optional<std::string> check_bound(const Store& store, const Command&
   std::uint64_t pinned = state.bytes;
   const auto scanned = store.scan({}, [&](BytesView key, const ItemView& item) {
     if (!may_be_evicted(state, item)) return true;
-    pinned -= State::cost_of(key, item.value.size(), true);
+    pinned -= State::cost_of(key, item);
     if (std::ranges::find(command, key, &Operation::key) != command.end()) return true;
     wrong = excess + ", although " + std::string(key) + " could be evicted";
     return false;

@@ -85,7 +85,10 @@ std::array<std::uint64_t, 2> weigh_queues(Store& store) {
   REQUIRE(map->restore(*store.machine().capture()));
   std::array<std::uint64_t, 2> bytes{};
   map->walk({deadline_prefix}, [&](BytesView, BytesView place) {
-    if (!place.empty()) bytes.at(place.front() == 0 ? 0 : 1) += EvictionOrder::weight_in(place);
+    const std::uint64_t cost = EvictionOrder::cost_in(place);
+    if (!place.empty()) {
+      bytes.at(place.front() == 0 ? 0 : 1) += cost != 0 ? cost : EvictionOrder::unknown_cost;
+    }
     return true;
   });
   return bytes;

@@ -47,11 +47,11 @@ TEST_CASE("a key of version 2 is weighed when it is next used", "[kv][evict][ver
   Bounded cache(GENERATE(false, true), 10, 2);
   cache.fill(0, 8);
   const Pair queued = cache.state().order.queued;
-  REQUIRE(queued[EvictionOrder::probation] >= 2);
+  REQUIRE(queued[kv::probation] >= 2);
   cache.driver.version = 3;
   cache.apply({{Kind::erase, name(7)}});
   const std::uint64_t unknown = 256;
-  const std::uint64_t old_keys = queued[EvictionOrder::probation] - 1;
+  const std::uint64_t old_keys = queued[kv::probation] - 1;
   CHECK(cache.state().order.queued_bytes == Pair{old_keys * unknown, 0});
   for (const std::uint64_t key : {0U, 6U, 6U}) cache.read(name(key));  // The first is in no queue.
   cache.propose_marks();

@@ -1,6 +1,7 @@
 // The rules of cluster version 5: pins, ttl=keep, and the rise from version 4.
 #include "bounded.hpp"
 #include "data_bound.hpp"
+#include "kvserver/store/old/upgrade.hpp"
 #include "util/crc32c.hpp"
 
 namespace kv::eviction_cases::pins {
@@ -159,7 +160,7 @@ TEST_CASE("a key in its last minute stays safe when the version rises", "[kv][pi
 
 TEST_CASE("the keys of version 4 are counted in slices while they change", "[kv][pin][version]") {
   Bounded cache(GENERATE(false, true), 0, 4);
-  constexpr std::uint64_t keys = 3 * counted_at_once + 1;
+  constexpr std::uint64_t keys = 3 * old::counted_at_once + 1;
   for (std::uint64_t key = 0; key < keys; ++key) cache.put(name(key), key % 3 == 0 ? 1h : 0h, 9);
   CHECK_FALSE(cache.state().unevictable_bytes());
   cache.driver.version = 5;
@@ -168,7 +169,7 @@ TEST_CASE("the keys of version 4 are counted in slices while they change", "[kv]
   std::size_t ticks = 0;
   for (; next_tick(cache.state(), {cache.time}, 0); ++ticks) {
     CHECK_FALSE(cache.state().unevictable_bytes());
-    for (std::uint64_t key = (ticks + 1) * counted_at_once - 2, left = 4; left > 0; --left) {
+    for (std::uint64_t key = (ticks + 1) * old::counted_at_once - 2, left = 4; left > 0; --left) {
       cache.put(name(key++), 0s, 30);  // On both sides of the last counted key.
       cache.put(name(random.below(keys)), random.one_in(2) ? 1h : 0h, 50);
     }

@@ -80,7 +80,7 @@ TEST_CASE("above a lowered limit writes pass over an evicted key about once", "[
   Replicas replicas;
   for (int count = 0; count < 60; ++count) REQUIRE(replicas.put(4096));
   replicas.machine.publish();
-  const auto evicted = static_cast<std::ptrdiff_t>(replicas.machine.state().evicted);
+  const auto evicted = static_cast<std::ptrdiff_t>(replicas.machine.published().state().evicted);
   CHECK(evicted > 900);
   CHECK(replicas.map.passed < 2 * evicted);
 }

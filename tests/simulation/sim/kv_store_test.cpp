@@ -34,7 +34,7 @@ struct Campaign {
       wakings = std::max(wakings, checked_store_of(machine).wakings());
       pins = std::max(pins, checked_store_of(machine).pins_seen());
       has_kept_promise = has_kept_promise || state.pins.protected_until != 0;
-      proven = std::max(proven, state.order.queued[EvictionOrder::proven]);
+      proven = std::max(proven, state.order.queued[kv::proven]);
       ghost_records = std::max(ghost_records, state.order.ghost_records);
       if (state.keys != 0) versions.insert(state.version);
       return check(machine);
