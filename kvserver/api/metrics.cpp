@@ -90,7 +90,8 @@ std::string metrics_text(const Facts& facts, const HttpCounters& http) {
              facts.state.keys);
   page.gauge("kv_stored_bytes",
              "The data size, which --max-data limits. Each key counts its value, its name and 128 "
-             "bytes. With a time to live, the name and the 128 bytes count twice.",
+             "bytes. With a time to live, the name counts twice. If such a key is pinned or large, "
+             "the 128 bytes count twice too.",
              facts.state.bytes);
   page.gauge("kv_data_limit_bytes", "The cluster's limit on the data size, or 0 if there is none.",
              facts.state.limit);

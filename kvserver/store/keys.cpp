@@ -121,10 +121,9 @@ void Keys::count_removal(BytesView key, std::size_t value_bytes, Event event) {
   changes_.changes.push_back({event, Bytes(key)});
 }
 
-// What a packed key costs beyond a permanent one.
+// A segment names the key a second time.
 void Keys::count_packing(BytesView key, bool is_added) {
-  const std::uint64_t bytes = State::packed_cost_of(key, 0) - record_bytes(key);
-  state_.bytes = is_added ? state_.bytes + bytes : state_.bytes - bytes;
+  state_.bytes = is_added ? state_.bytes + key.size() : state_.bytes - key.size();
   state_.expiring = is_added ? state_.expiring + 1 : state_.expiring - 1;
 }
 

@@ -131,8 +131,6 @@ struct ClaimState {
 struct State {
   /// What a key takes beside its bytes, roughly.
   static constexpr std::uint64_t key_overhead = 128;
-  /// The same for a packed key, with its share of a segment.
-  static constexpr std::uint64_t packed_overhead = 160;
 
   Index applied;           ///< The last entry whose effects are in the data.
   std::uint64_t time = 0;  ///< That entry's log time in nanoseconds.
@@ -169,7 +167,7 @@ struct State {
 
   /// The same for a packed key, which its segment names a second time.
   static std::uint64_t packed_cost_of(BytesView key, std::size_t value_bytes) {
-    return packed_overhead + 2 * key.size() + value_bytes;
+    return key_overhead + 2 * key.size() + value_bytes;
   }
   /// The same for a stored item.
   static std::uint64_t cost_of(BytesView key, const ItemView& item) {

@@ -26,7 +26,7 @@ constexpr std::size_t segment_header_bytes = 8;
 
 // Parts of the format. A segment takes keys until it is full. One that is thin joins the next, so
 // that keys which outlive their neighbours take no more memory than they are charged.
-constexpr std::size_t full_bytes = 640;
+constexpr std::size_t full_bytes = 600;  // With a usual key more, it fits an allocation of 640.
 constexpr std::size_t thin_bytes = full_bytes / 4;
 constexpr std::size_t joined_bytes_max = 2 * full_bytes;
 constexpr std::size_t fruitless_visits_max = 64;  // Of one expire().

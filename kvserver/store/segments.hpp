@@ -12,7 +12,7 @@
 
 namespace kv {
 
-/// Each eviction queue has a sequence of segments, and a segment lists about 25 keys in the order
+/// Each eviction queue has a sequence of segments, and a segment lists about 20 keys in the order
 /// of their last use. Such a key is *packed*: its item is its only record, and names its segment.
 /// Only a segment has a record in the order of deadlines.
 ///

@@ -74,7 +74,7 @@ class Skewed {
 double hit_ratio(bool touches) {
   Cache cache;
   Skewed load;
-  const std::uint64_t limit = keys / 10 * (2 * (kv::State::key_overhead + 10) + value_bytes);
+  const std::uint64_t limit = keys / 10 * kv::State::packed_cost_of(Bytes(10, 'k'), value_bytes);
   const Bytes digits = std::to_string(limit);
   cache.apply({Kind::set_limit, {}, digits});
   const Bytes value(value_bytes, 'v');

@@ -14,7 +14,7 @@ import peers
 import side_by_side
 
 KEYS = 20_000
-KEY_BYTES = 2 * (128 + 6) + 128  # What --max-data counts for a key with a ttl.
+KEY_BYTES = 128 + 2 * 6 + 128  # What --max-data counts for a key with a ttl.
 
 
 def read_rate(binary: str, flags: list[str]) -> float:

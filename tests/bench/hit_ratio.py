@@ -8,7 +8,7 @@ Each request is a GET, sent to the nodes in turn; a miss is followed by a PUT wi
 optimum, which knows the future. A trace is a gzipped sequence of big-endian 32-bit key numbers.
 Without one, the requests follow a Zipf distribution over ten times as many keys as there is room.
 
-Values have 2,000 bytes. With --mixed each key has its own size, from 100 bytes to 25 kB, the limit
+Values have --value-bytes. With --mixed each key has its own size, from 100 bytes to 25 kB, the limit
 has room for --keys keys of the mean size, and the default trace has scans of the largest values.
 Then the share of the requested bytes that were hits is given too. The optimum is left out, since
 Belady's rule does not find it for unequal sizes.
@@ -24,9 +24,13 @@ import struct
 
 from loaded import LoadedCluster
 
-OVERHEAD = 2 * (128 + 9)  # What --max-data counts for a key with a ttl, beside its value.
 MIXED_SIZES = [100 << doublings for doublings in range(9)]
 Sizes = dict[int, int]  # Of the value of each key.
+
+
+def cost_of(value_bytes: int) -> int:
+    """What --max-data counts for a key of 9 bytes with a ttl."""
+    return (128 if value_bytes <= 1024 else 256) + 2 * 9 + value_bytes
 
 
 def read_trace(path: str) -> list[int]:
@@ -60,7 +64,7 @@ def queue_hits(trace: list[int], sizes: Sizes, limit: int, renews: bool) -> list
             if renews:
                 held.move_to_end(key)
             continue
-        held[key] = OVERHEAD + sizes[key]
+        held[key] = cost_of(sizes[key])
         held_bytes += held[key]
         while held_bytes > limit:
             held_bytes -= held.popitem(last=False)[1]
@@ -114,6 +118,7 @@ def main() -> None:
     parser.add_argument("kvserver", type=os.path.abspath)
     parser.add_argument("--trace")
     parser.add_argument("--mixed", action="store_true")
+    parser.add_argument("--value-bytes", type=int, default=2000)
     parser.add_argument("--keys", type=int, default=1200)
     parser.add_argument("flags", nargs="*", help="further flags for the nodes")
     args = parser.parse_intermixed_args()
@@ -123,9 +128,9 @@ def main() -> None:
         parser.error(f"cannot read the trace: {error}")
     if args.keys < 1 or not trace:
         parser.error("--keys must be positive, and the trace must not be empty")
-    choices, draw = MIXED_SIZES if args.mixed else [2000], random.Random(2)
+    choices, draw = MIXED_SIZES if args.mixed else [args.value_bytes], random.Random(2)
     sizes = {key: draw.choice(choices) for key in sorted(set(trace))}
-    limit = args.keys * (OVERHEAD + sum(choices) // len(choices))
+    limit = args.keys * sum(map(cost_of, choices)) // len(choices)
     if args.mixed and not args.trace:
         trace = with_scans(trace, sizes, limit)
 

@@ -1,6 +1,6 @@
 if(NOT LIBRAFT_SANITIZE MATCHES thread)
-  raft_test(kv_test QUICK SOURCES change_history_test.cpp data_bound_test.cpp eviction_test.cpp integrity_test.cpp kv_command_test.cpp kv_machine_test.cpp kv_snapshot_test.cpp
-    pins_test.cpp released_rules_test.cpp rocks_store_test.cpp tombstones_test.cpp USES kvserver_store raft_rocks raft_util libraft::rocksdb)
+  raft_test(kv_test QUICK SOURCES change_history_test.cpp data_bound_test.cpp eviction_test.cpp fill_claims_test.cpp integrity_test.cpp kv_command_test.cpp kv_machine_test.cpp kv_snapshot_test.cpp
+    pins_test.cpp released_rules_test.cpp rocks_store_test.cpp segments_test.cpp tombstones_test.cpp USES kvserver_store raft_rocks raft_util libraft::rocksdb)
   set_property(TEST ${test_prefix}kv_test PROPERTY COST 1)  # It takes long, so it begins early.
   # Apart, since it replaces operator new.
   raft_test(kv_restore_memory_test QUICK SOURCES restore_memory_test.cpp ../../libraft/storage/counted_heap.cpp

@@ -81,7 +81,7 @@ inline std::optional<std::string> check_bound(const Store& store, const Command&
 /// From version 4 on. After `command` has been applied to a store in the state `before`: what is
 /// wrong, if anything. A store refuses only above its limit, or from version 5 on what cannot fit.
 /// Far above the limit no entry takes the data past a multiple of `growth_step`, but for the
-/// deadlines of keys that it makes evictable and the digits of counters.
+/// deadlines of keys that it makes evictable or loose, and the digits of counters.
 inline std::optional<std::string> check_growth(const Store& store, const Command& command,
                                                const State& before, const Replies& replies) {
   const bool was_above = before.limit != 0 && before.bytes > before.limit;
@@ -99,7 +99,10 @@ inline std::optional<std::string> check_growth(const Store& store, const Command
   if (!was_above) return {};
   std::uint64_t allowed = before.bytes;
   for (const Operation& operation : command) {
-    if (operation.ttl >= releasing_ttl) allowed += State::key_overhead + operation.key.size();
+    const bool may_unpack =
+        after.version >= 6 && (operation.pin == Pin::yes || operation.keeps_ttl);
+    if (operation.ttl >= releasing_ttl || may_unpack)
+      allowed += State::key_overhead + operation.key.size();
     if (operation.kind == Kind::increment) allowed += 19;
   }
   if (before.full != 0 && bytes > allowed) return "a full store has grown " + growth;

@@ -114,7 +114,7 @@ TEST_CASE("random bytes never crash the decoder", "[kv][command]") {
   std::map<Outcome, int> outcomes;
   int refused = 0;
   for (int round = 0; round < 30'000; ++round) {
-    const auto kind = static_cast<Kind>(1 + random.below(8));
+    const auto kind = static_cast<Kind>(1 + random.below(10));
     const Bytes key = random.bytes(1 + random.below(4));
     Bytes value = random.bytes(random.below(4));
     if (kind == Kind::mark_read) append_mark({key, {}}, value.erase());
@@ -135,7 +135,7 @@ TEST_CASE("random bytes never crash the decoder", "[kv][command]") {
       for (const Reply& reply : *replies) ++outcomes[reply.outcome];
     }
   }
-  CHECK(commands.size() == std::size_t(Kind::mark_read));
+  CHECK(commands.size() == std::size_t(Kind::cancel_fills));
   CHECK(with_fingerprint.size() == 2);
   CHECK(outcomes.size() == std::size_t(Outcome::full));
   CHECK(refused > 1000);

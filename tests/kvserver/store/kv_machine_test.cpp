@@ -86,7 +86,7 @@ TEST_CASE("a command of an unknown format or kind stops the replica", "[kv][mach
   driver.commit({1});
   const State before = driver.store().state();
   const Bytes put = encode(put_command("k", "2"));
-  for (const Bytes& command : {'\x03' + put.substr(1), encode(Command{{Kind{99}, "k"}}),
+  for (const Bytes& command : {'\x04' + put.substr(1), encode(Command{{Kind{99}, "k"}}),
                                encode(Command{{Kind::put, "k", "2"}, {Kind{0}, "n"}})}) {
     CHECK_THROWS_AS(driver.apply_bytes(command, {2}, std::chrono::seconds(5)), raft::NewerFormat);
   }
@@ -144,7 +144,7 @@ TEST_CASE("a key expires with the first entry at its deadline", "[kv][machine][t
   driver.apply(put_command("c", "3"), {3}, 15 * second - raft::Duration(1));
   driver.commit({3});
   CHECK(driver.store().state().keys == 3);
-  CHECK(driver.store().state().next_deadline == Twin::at({15 * second}));
+  CHECK(driver.store().state().first_deadline() == Twin::at({15 * second}));
   CHECK(driver.apply_all({}, {4}, 15 * second).empty());
   driver.commit({4});
   CHECK(events_of(driver.store(), {4}) == std::vector{Event::expire});
@@ -315,6 +315,7 @@ TEST_CASE("above the limit goes what would expire next, but for what is protecte
           "[kv][machine][evict]") {
   const TemporaryFolder folder;
   Driver driver(make_store(GENERATE(false, true), folder));
+  driver.version = 5;  // Small keys are always queued later.
   driver.apply(put_command("stays", Bytes(100, 'v')), {1});
   driver.apply({{Kind::put, "lock", Bytes(100, 'v'), Unchanged{}, minute}}, {2});
   driver.apply(with_ttl(Kind::put, "later", Bytes(100, 'v'), 3 * minute), {3});
@@ -352,7 +353,9 @@ TEST_CASE("a write evicts as many keys as it needs", "[kv][machine][evict]") {
   for (std::uint64_t i = 1; i <= 1000; ++i) {
     driver.apply(with_ttl(Kind::put, std::to_string(i), "", 2 * minute), {i});
   }
-  driver.apply({{Kind::set_limit, {}, "280000"}}, {1001});
+  driver.commit({1000});
+  const std::string limit = std::to_string(driver.store().state().bytes + 18'000);
+  driver.apply({{Kind::set_limit, {}, limit}}, {1001});
   driver.apply(put_command("large", Bytes(100'000, 'v')), {1002});
   driver.commit({1002});
   const State state = driver.store().state();

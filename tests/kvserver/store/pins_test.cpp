@@ -1,4 +1,4 @@
-// The rules of cluster version 5: pins, ttl=keep, and the rise from version 4.
+// The rules from cluster version 5 on: pins, ttl=keep, and the rise from version 4.
 #include "bounded.hpp"
 #include "data_bound.hpp"
 #include "kvserver/store/old/upgrade.hpp"
@@ -38,12 +38,25 @@ TEST_CASE("exactly the pinned keys survive eviction", "[kv][pin]") {
   };
   const Operation plain = write(Kind::put, 1h, Pin::by_default);
   const Operation pinned = write(Kind::put, 1h, Pin::yes);
+  const bool is_new = GENERATE(false, true);
+  const Bytes largest(lock_value_bytes_max, 'v');
+  const auto lock = [](BytesView value, raft::Duration ttl, Pin pin = Pin::by_default) {
+    return Operation{Kind::put, "k", value, Unchanged{}, ttl, false, pin};
+  };
+  const Bytes too_large = largest + 'v';
   const std::vector<Row> rows{
+      {{lock(largest, 1h)}, is_new},
+      {{lock(largest, 1h + 1ns)}, false},
+      {{lock(too_large, 61s)}, false},
+      {{lock(too_large, 60s)}, true},
+      {{lock("1", 1h, Pin::no)}, false},
+      {{plain, write(Kind::put, 1h, Pin::by_default, Exists{})}, false},
+      {{pinned, write(Kind::touch, 2h, Pin::by_default)}, true},
       {{pinned}, true},
       {{write(Kind::put, 30s, Pin::by_default)}, false},
       {{write(Kind::put, 30s, Pin::if_short)}, true},
       {{write(Kind::put, 60s, Pin::by_default, Unchanged{})}, true},
-      {{write(Kind::put, 60s + 1ns, Pin::by_default, Unchanged{})}, false},
+      {{write(Kind::put, 60s + 1ns, Pin::by_default, Unchanged{})}, is_new},
       {{write(Kind::put, 60s, Pin::no, Unchanged{})}, false},
       {{write(Kind::increment, 60s, Pin::by_default)}, true},
       {{write(Kind::increment, 61s, Pin::by_default)}, false},
@@ -54,15 +67,15 @@ TEST_CASE("exactly the pinned keys survive eviction", "[kv][pin]") {
       {{plain, write(Kind::touch, 60s, Pin::by_default, Exists{})}, true},
       {{plain, keeping(Kind::touch, Pin::yes)}, true},
       {{plain, keeping(Kind::put)}, false},
-      {{pinned, write(Kind::touch, 2h, Pin::no)}, true},
-      {{pinned, write(Kind::touch, {}, Pin::no), write(Kind::touch, 1h, Pin::no)}, true},
+      {{pinned, write(Kind::touch, 2h, Pin::no)}, !is_new},
+      {{pinned, write(Kind::touch, {}, Pin::no), write(Kind::touch, 1h, Pin::no)}, !is_new},
       {{pinned, write(Kind::increment, 2h, Pin::no)}, true},
       {{pinned, keeping(Kind::put, Pin::no)}, true},
       {{pinned, plain}, false}};
   const bool is_durable = GENERATE(false, true);
-  Bounded cache(is_durable, 20);
+  Bounded cache(is_durable, 20, is_new ? 6 : 5);
   for (const Row& row : rows) {
-    CAPTURE(is_durable, &row - rows.data());
+    CAPTURE(is_durable, is_new, &row - rows.data());
     cache.apply({{Kind::erase_prefix}});
     for (const Operation& operation : row.writes) cache.apply({operation});
     CHECK(item_of(cache).value().is_pinned == row.is_pinned);
@@ -257,6 +270,20 @@ class Load {
 
   test::Random random_;
 };
+
+// Markers of deduplication are written like locks.
+TEST_CASE("small locks of more than a minute pin only a quarter of the cache", "[kv][pin]") {
+  Bounded cache(false, 40);
+  const std::uint64_t quarter = cache.state().limit / 4;
+  for (std::uint64_t key = 0; key < 1000; ++key) {
+    REQUIRE(cache.apply({{Kind::put, name(key), "1", Unchanged{}, 1h}})[0].outcome ==
+            Outcome::created);
+  }
+  CHECK(cache.state().pins.bytes >= quarter);
+  CHECK(cache.state().pins.bytes < quarter + key_cost);
+  cache.apply({write(Kind::put, 60s, Pin::by_default, Unchanged{})});
+  CHECK(item_of(cache).value().is_pinned);
+}
 
 // If the hash differs, the change needs a new version.
 TEST_CASE("version 5 keeps its bound, its sums and its released rules", "[kv][pin][golden]") {

@@ -36,6 +36,10 @@ struct Campaign {
       has_kept_promise = has_kept_promise || state.pins.protected_until != 0;
       proven = std::max(proven, state.order.queued[kv::proven]);
       ghost_records = std::max(ghost_records, state.order.ghost_records);
+      ghost_entries = std::max(ghost_entries, state.ghosts.entries);
+      joins = std::max(joins, checked_store_of(machine).joins_seen());
+      stored_fills = std::max(stored_fills, checked_store_of(machine).fills().stored);
+      outdated_fills = std::max(outdated_fills, checked_store_of(machine).fills().outdated);
       if (state.keys != 0) versions.insert(state.version);
       return check(machine);
     };
@@ -57,6 +61,10 @@ struct Campaign {
   bool has_kept_promise = false;  // The version rose to 5 beside a key in its last minute.
   std::uint64_t proven = 0;
   std::uint64_t ghost_records = 0;
+  std::uint64_t ghost_entries = 0;
+  std::uint64_t joins = 0;
+  std::uint64_t stored_fills = 0;
+  std::uint64_t outdated_fills = 0;
   std::set<std::uint32_t> versions;
 };
 
@@ -74,15 +82,36 @@ enum class Bug {
   touch_unpins,    // All nodes write a touched key anew.
   evicted_pin,     // All nodes remove a pinned key when they make room.
   lost_deadline,   // All nodes take ttl=keep for ttl=0.
+  lasting_pin,     // All nodes ignore a touch's pin=false.
+  no_lock_pin,     // All nodes leave a lock of more than a minute unpinned.
+  missed_erasure,  // All nodes skip the deletion of an absent key.
+  missed_prefix,   // All nodes ignore the announcement of a prefix's deletion.
+  lost_claim,      // All nodes ignore claims.
 };
 
-// The bugs of pins, in which all replicas agree. `command` is a view of `bytes`.
+void tamper_with_fills(Bug bug, const Store& store, Operation& operation) {
+  const bool is_skipped = (bug == Bug::missed_erasure && operation.kind == Kind::erase &&
+                           !store.get(operation.key).value()) ||
+                          (bug == Bug::missed_prefix && operation.kind == Kind::cancel_fills) ||
+                          (bug == Bug::lost_claim && operation.kind == Kind::claim_fill);
+  if (is_skipped) operation.kind = Kind::get;
+}
+
+// The bugs of pins and fills, in which all replicas agree. `command` is a view of `bytes`.
 void tamper_with_pins(Bug bug, const Store& store, Command command, Bytes& bytes) {
   std::list<Bytes> texts;
   for (Operation& operation : command) {
     if (bug == Bug::lost_pin && operation.pin == Pin::yes) operation.pin = Pin::no;
     if (bug == Bug::no_default_pin && operation.pin == Pin::by_default) operation.pin = Pin::no;
     if (bug == Bug::lost_deadline) operation.keeps_ttl = false;
+    if (bug == Bug::lasting_pin && operation.kind == Kind::touch && operation.pin == Pin::no) {
+      operation.pin = operation.ttl > short_ttl ? Pin::by_default : Pin::no;
+    }
+    if (bug == Bug::no_lock_pin && operation.pin != Pin::yes && operation.kind == Kind::put &&
+        operation.ttl > short_ttl) {
+      operation.pin = Pin::no;
+    }
+    tamper_with_fills(bug, store, operation);
     if (bug != Bug::touch_unpins || operation.kind != Kind::touch) continue;
     if (const auto item = store.get(operation.key).value(); item && item->is_pinned) {
       operation.kind = Kind::put;
@@ -144,6 +173,10 @@ TEST_CASE("the key-value store survives whole clusters under faults", "[sim][kv]
   CHECK(campaign.retries > 0);
   CHECK(campaign.proven > 1);
   CHECK(campaign.ghost_records > 0);
+  CHECK(campaign.ghost_entries > 0);
+  CHECK(campaign.joins > 0);
+  CHECK(campaign.stored_fills > 0);
+  CHECK(campaign.outdated_fills > 0);
   CHECK(campaign.versions == std::set<std::uint32_t>{1, 2, 3, 4, 5, 6});
   CHECK(campaign.wakings > 0);
   CHECK(campaign.pins > 50);
@@ -200,19 +233,24 @@ TEST_CASE("a store whose nodes disagree on what is gone is noticed", "[sim][kv][
   CHECK(seed <= 40);
 }
 
-TEST_CASE("a store that breaks a rule of pins is noticed", "[sim][kv][mutant][pin]") {
+TEST_CASE("a store that breaks a rule of pins or fills is noticed", "[sim][kv][mutant][pin]") {
   const auto row =
       GENERATE(table<Bug, std::string>({{Bug::lost_pin, "lacks its pin"},
                                         {Bug::no_default_pin, "lacks its pin"},
                                         {Bug::touch_unpins, "lacks its pin"},
                                         {Bug::evicted_pin, "is protected and gone"},
-                                        {Bug::lost_deadline, "has not kept its deadline"}}));
+                                        {Bug::lost_deadline, "has not kept its deadline"},
+                                        {Bug::lasting_pin, "has a pin"},
+                                        {Bug::no_lock_pin, "lacks its pin"},
+                                        {Bug::missed_erasure, "an outdated value"},
+                                        {Bug::missed_prefix, "an outdated value"},
+                                        {Bug::lost_claim, "a valid fill"}}));
   const Bug bug = std::get<0>(row);
   CAPTURE(static_cast<int>(bug));
   Setup setup;
   setup.bug = [bug] { return tamper_of(bug, 0); };
   std::vector<sim::Summary::Violation> found;
-  for (std::uint64_t seed = 1; seed <= 40 && found.empty(); ++seed) {
+  for (std::uint64_t seed = 1; seed <= 100 && found.empty(); ++seed) {
     found = sim::run(seed, options(), subject(setup)).violations;
   }
   REQUIRE_FALSE(found.empty());

@@ -10,6 +10,8 @@
 #include <utility>
 
 #include "tests/kvserver/store/data_bound.hpp"
+#include "tests/kvserver/store/segment_records.hpp"
+#include "tests/simulation/sim/kv/checked_fills.hpp"
 #include "tests/simulation/sim/kv/clients.hpp"
 
 namespace kv::simulated {
@@ -38,13 +40,17 @@ class CheckedStore {
   std::uint64_t pins_seen() const { return pins_seen_; }
   /// How often keys have gone at an entry that is no command.
   std::uint64_t wakings() const { return wakings_; }
+  /// How often it has held a key whose segment had joined another.
+  std::uint64_t joins_seen() const { return joins_seen_; }
+  const CheckedFills& fills() const { return fills_; }
   /// The first violation.
   const std::optional<std::string>& violation() const { return violation_; }
 
   Bytes apply(const raft::AppliedEntry& entry) {
     const Items before = items_of(judged());
     const State state_before = judged().state();
-    Bytes bytes = with_registers(with_deadlines(entry.command, judged()), judged());
+    Bytes bytes = with_claim(entry.command, entry.index);
+    bytes = with_registers(with_deadlines(bytes, judged()), judged());
     const Bytes asked = bytes;
     raft::AppliedEntry told = entry;
     if (tamper_) tamper_(*store_, told, bytes);
@@ -57,6 +63,7 @@ class CheckedStore {
     check_keys(before, meant ? *meant : Command(), entry.time);
     if (meant && entry.version.machine >= 5) check_pins(before, state_before, *meant, reply);
     check_replies(before, told, command, reply);
+    if (auto wrong = fills_.check(meant ? *meant : Command(), reply, entry.index)) fail(*wrong);
     if (entry.version.machine >= 3) {
       if (auto wrong = test::check_bound(judged(), command, state_before.bytes)) fail(*wrong);
     }
@@ -101,6 +108,7 @@ class CheckedStore {
       if (!twin_->machine().restore(*store_->machine().capture())) fail("a capture is damaged");
       twin_->machine().on_restored(store_->applied());
     }
+    fills_ = CheckedFills();
     watch_anew();
   }
 
@@ -157,6 +165,11 @@ class CheckedStore {
                   BytesView reply) {
     const State state = judged().state();
     if (auto wrong = test::check_sums(judged())) fail(*wrong);
+    if (state.version >= 6) {
+      const test::SegmentRecords segments(judged());
+      if (segments.wrong) fail(*segments.wrong);
+      joins_seen_ += segments.joined;
+    }
     const auto replies = decode_replies(reply);
     const bool has_run = replies && (replies->empty() || !has_failed(replies->back().outcome));
     for (const auto& [key, item] : items_of(judged())) {
@@ -168,10 +181,15 @@ class CheckedStore {
           nanoseconds(old->expires) <= state.time + nanoseconds({short_ttl});
       if (was_in_last_minute && test::may_be_evicted(state, *old)) fail("the rise exposes " + key);
       const auto write = std::ranges::find(command, key, &Operation::key);
-      const bool is_written = has_run && write != command.end() && write->kind != Kind::get;
-      const bool is_pinned =
-          is_written ? must_pin(*write, old, state) : old != nullptr && old->is_pinned;
-      if (item.is_pinned != is_pinned) fail(key + (is_pinned ? " lacks its pin" : " has a pin"));
+      const bool is_written =
+          has_run && write != command.end() && traits_of(write->kind).changes_size;
+      std::optional<bool> is_pinned = old != nullptr && old->is_pinned;
+      if (is_written) is_pinned = must_pin(*write, old, state);
+      if (is_written && is_small_lock(*write, state))
+        is_pinned = has_room_for_pins(former, command);
+      if (is_pinned && item.is_pinned != *is_pinned) {
+        fail(key + (*is_pinned ? " lacks its pin" : " has a pin"));
+      }
       if (is_written && write->keeps_ttl && (old == nullptr || old->expires != item.expires)) {
         fail(key + " has not kept its deadline");
       }
@@ -179,10 +197,26 @@ class CheckedStore {
     }
   }
 
+  static bool is_small_lock(const Operation& write, const State& state) {
+    return state.version >= 6 && write.condition == Condition(Unchanged{}) &&
+           write.value.size() <= 256 && write.ttl > short_ttl &&
+           write.ttl <= std::chrono::hours(1) &&
+           (write.pin == Pin::by_default || write.pin == Pin::if_short);
+  }
+
+  // Absent: the command's other keys, or the expiry of this one, may change the answer.
+  static std::optional<bool> has_room_for_pins(const State& former, const Command& command) {
+    const bool is_certain =
+        former.limit == 0 || (command.size() == 1 && former.pins.bytes < former.limit / 4);
+    return is_certain ? std::optional(true) : std::nullopt;
+  }
+
   // The table of the manual.
   static bool must_pin(const Operation& write, const Item* old, const State& state) {
     const bool was_pinned = old != nullptr && old->is_pinned;
     if (write.pin == Pin::yes) return true;
+    if (state.version >= 6 && write.kind == Kind::touch && write.pin == Pin::no) return false;
+    if (std::holds_alternative<Claimed>(write.condition)) return false;
     if (write.keeps_ttl) return was_pinned;
     const bool may_pin = write.pin != Pin::no && is_short_ttl(write.ttl);
     const bool is_lock =
@@ -218,7 +252,7 @@ class CheckedStore {
 
   // Whether the reply shows that the operation has found this item.
   static bool has_seen(const Operation& operation, const Reply& reply, const Item& item) {
-    if (!traits_of(operation.kind).needs_key) return false;
+    if (!traits_of(operation.kind).needs_key || operation.kind == Kind::claim_fill) return false;
     const bool has_counted_on = operation.kind == Kind::increment &&
                                 reply.outcome == Outcome::found && reply.value != operation.value;
     return has_counted_on || reply.change_index == item.change_index ||
@@ -282,6 +316,8 @@ class CheckedStore {
   std::optional<std::string> violation_;
   std::uint64_t refusals_ = 0;
   std::uint64_t pins_seen_ = 0;
+  std::uint64_t joins_seen_ = 0;
+  CheckedFills fills_;
   std::uint64_t wakings_ = 0;
   std::uint64_t successful_retries_ = 0;
   // The watcher: the values that it knows, and where it reads on.

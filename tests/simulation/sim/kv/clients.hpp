@@ -27,7 +27,10 @@ inline Bytes register_value(std::uint64_t number) {
   return value;
 }
 inline Bytes register_key(std::uint64_t number) { return "r" + std::to_string(number); }
-inline Bytes other_key(std::uint64_t number) { return "k" + std::to_string(number % other_keys); }
+/// Most are so long that a few fill a segment.
+inline Bytes other_key(std::uint64_t number) {
+  return "k" + std::to_string(number % other_keys) + Bytes(number % 4 == 0 ? 0 : 125, '-');
+}
 
 inline Condition some_condition(const Draw& draw) {
   switch (draw(0, 20)) {
@@ -86,9 +89,46 @@ inline Bytes some_batch(const Draw& draw, std::uint64_t number, std::uint32_t ve
   return encode(command, has_fingerprint ? Fingerprint(number) : Fingerprint());
 }
 
+/// A fill's put says how many entries ago its client claimed the key: see with_claim().
+inline Bytes some_fill(const Draw& draw, std::uint64_t number) {
+  const Bytes key = other_key(draw(0, 3));
+  const Bytes value = std::to_string(number);
+  switch (draw(0, 8)) {
+    case 0:
+      return encode(Command{{Kind::cancel_fills, key}});
+    case 1:
+      return encode(Command{{Kind::erase, key}});
+    case 2:
+    case 3:
+    case 4:
+      return encode(Command{{Kind::claim_fill, key}});
+    default:
+      const auto ttl = std::chrono::milliseconds(draw(1, 300));
+      return encode(Command{{Kind::put, key, value, Claimed{{draw(1, 40)}}, ttl}});
+  }
+}
+
+/// Fills segments, and thins out earlier ones.
+inline Bytes some_small_keys(const Draw& draw) {
+  std::array<Bytes, 8> keys;
+  std::uint64_t number = draw(0, 24);
+  Command command;
+  for (Bytes& key : keys) {
+    number += draw(1, 3);
+    key = "m" + std::to_string(number % 24) + Bytes(120, '-');
+    command.push_back(
+        {Kind::put, key, {}, Always{}, some_ttl(draw) + std::chrono::milliseconds(1)});
+    command.back().pin = Pin::no;
+  }
+  return encode(command);
+}
+
 /// A command of `version` at most. Its marks have no deadlines yet: see with_deadlines().
 inline Bytes some_command(const Draw& draw, std::uint64_t number, std::uint32_t version) {
-  const std::uint64_t what = draw(0, 40);
+  const std::uint64_t what = draw(0, version >= 6 ? 58 : 40);
+  if (what == 57) return encode(Command{{Kind::set_limit, {}, "20000"}});
+  if (what >= 52) return some_small_keys(draw);
+  if (what >= 40) return some_fill(draw, number);
   if (what < 3) return encode(Command{});
   if (what < 7) return encode(Command{{Kind::set_limit, {}, std::to_string(draw(2000, 7000))}});
   if (what < 8) return encode(Command{{Kind::erase_prefix, "k1"}});
@@ -123,6 +163,16 @@ inline Bytes with_deadlines(BytesView bytes, const Store& store) {
     append_mark({mark.key, store.get(mark.key).value().value_or(Item()).expires}, marks);
   }
   return encode(Command{{Kind::mark_read, {}, marks}});
+}
+
+/// A simulated client cannot know the index of its entry, from which a fill's put counts back.
+inline Bytes with_claim(BytesView bytes, Index index) {
+  auto command = decode_command(bytes);
+  auto* const claimed =
+      command && !command->empty() ? std::get_if<Claimed>(&command->front().condition) : nullptr;
+  if (claimed == nullptr) return Bytes(bytes);
+  claimed->since.value = index.value - std::min(index.value, claimed->since.value);
+  return encode(*command);
 }
 
 /// The first command that succeeds also creates the registers, while there is no limit yet.
