@@ -127,7 +127,7 @@ TEST_CASE("an evictable key that cannot fit beside permanent ones is refused", "
 TEST_CASE("the overhead of a small evictable key counts for whether it fits", "[http][cache]") {
   CacheFixture f;
   f.backend.apply({{Kind::set_limit, {}, "10000"}});
-  f.backend.put("p", std::string(10000 - 200 - State::key_overhead - 1, 'v'));
+  f.backend.put("p", std::string(10000 - 130 - State::key_overhead - 1, 'v'));
   const Command futile{{Kind::put, "k", "small", Always{}, 1h}};
   CHECK(f.refusal_of(f.cache.write(f.access, futile)).cause == Refusal::Cause::full);
 }

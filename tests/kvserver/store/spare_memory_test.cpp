@@ -155,9 +155,9 @@ TEST_CASE("repacking moves each value that may share a page with others", "[kv][
 }
 
 TEST_CASE("repacking changes no record, and waits for captures and restores", "[kv][memory]") {
-  Bounded cache(false, 400);
+  Bounded cache(false, 800);
   Store& store = cache.driver.store();
-  cache.fill(0, 500);
+  cache.fill(0, 1000);
   cache.put("large", 24h, 100'000);
   const Bytes snapshot = cache.snapshot();
   Bytes cursor;
