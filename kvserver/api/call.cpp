@@ -174,8 +174,10 @@ const Route& Call::find_route() {
 
 bool Call::redirects(const Route& route) const {
   if (text("forward") != nullptr && !flag("forward")) return true;
-  return preference(request, "redirect") && !entry_of("forward", route.parameters).empty();
+  return prefers("redirect") && !entry_of("forward", route.parameters).empty();
 }
+
+bool Call::prefers(std::string_view name) const { return preference(request, name).has_value(); }
 
 std::optional<Turn> Call::turn() const {
   const auto asked = preference(request, "turn");

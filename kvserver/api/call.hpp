@@ -80,6 +80,8 @@ class Call {
   Lifetime lifetime() const;
   /// Whether the client asks the leader itself: `?forward=false` or `Prefer: redirect`.
   bool redirects(const Route& route) const;
+  /// Whether the header `Prefer` names this preference.
+  bool prefers(std::string_view name) const;
   /// From `Prefer: turn`. Absent if the client does not wait in turn.
   std::optional<Turn> turn() const;
   raft::ReadLevel level() const;

@@ -51,14 +51,6 @@ Response found_response(Service& service, Style style, const std::vector<Index>&
   return response;
 }
 
-// A client that cannot take the lock must not hold up those that can.
-bool may_write(const Service& service, const Call& call, BytesView key) try {
-  return service.authorize(Right::write, call.request.headers.authorization.value_or(""))
-      .covers(key);
-} catch (const Problem&) {
-  return false;
-}
-
 boost::asio::awaitable<void> poll_value(Service& service, Call& call, Job& job, Lookup& lookup,
                                         Index after, raft::Duration wait,
                                         std::optional<Turn>& turn) {
@@ -75,10 +67,21 @@ boost::asio::awaitable<void> poll_value(Service& service, Call& call, Job& job, 
   call.check_key(lookup.key);
 }
 
+// A claim implies that the key is absent, so a client may add it to its `cas=0`.
+Condition condition_of_put(Call& call) {
+  const Condition condition = call.condition();
+  const std::optional<Index> claim = call.index("claim");
+  if (!claim) return condition;
+  if (condition != Condition(Always{}) && condition != Condition(Unchanged{})) {
+    throw bad_request("claim is for an absent key, so its only other condition is cas=0");
+  }
+  return Claimed{*claim};
+}
+
 // `value` is a part of the call.
 Answer put(Service& service, Call& call, BytesView value) {
   const Bytes key = call.key();
-  const Condition condition = call.condition();
+  const Condition condition = condition_of_put(call);
   call.check_value(value);
   Operation operation{Kind::put, key, value, condition};
   service.cache().set_lifetime(operation, call.lifetime());
@@ -108,12 +111,16 @@ Answer get_value(Service& service, Call& call, Job job) {
         "/v1/kv/name?index=17&wait=30s");
   }
   std::optional<Turn> turn = call.turn();
-  if (turn && !may_write(service, call, lookup.key)) turn.reset();
+  // A client that cannot take the lock must not hold up those that can.
+  if (turn && !service.may_write(call, lookup.key)) turn.reset();
+  std::optional<Index> claim;
   call.reading();
   if (after) {
     co_await poll_value(service, call, job, lookup, *after, wait, turn);
   } else if (turn) {
     co_await service.cache().get_in_turn(lookup, job, *turn, nullptr);
+  } else if (call.prefers("claim") && service.may_write(call, lookup.key)) {
+    claim = co_await service.cache().get_or_claim(lookup, job);
   } else {
     co_await service.cache().get(lookup, job);
   }
@@ -122,6 +129,7 @@ Answer get_value(Service& service, Call& call, Job job) {
                           ? found_response(service, call.style, known, *std::move(lookup.item))
                           : absent_response(call.style);
   add_freshness(response, call.access);
+  if (claim) response.add("X-KV-Claim", claim->value);
   if (turn) response.add("X-KV-Turn", *turn->ticket);
   if (turn && turn->ahead != 0) response.add("X-KV-Ahead", turn->ahead);
   response.charge = job.count_reply();

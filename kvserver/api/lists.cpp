@@ -123,6 +123,9 @@ Answer list_keys(Service& service, Call& call, Job job) {
     }
     range.after = after;
   }
+  if (call.prefers("cancel-claims") && service.may_write(call, prefix)) {
+    co_await service.cache().cancel_claims(call.reading(), prefix);
+  }
   const Listing listing =
       co_await service.cache().list(call.reading(), job, range, shown, limit, delimiter);
   co_return co_await show(service, call, job, listing);

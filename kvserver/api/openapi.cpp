@@ -159,9 +159,14 @@ json::array parameters_of(const Route& route) {
         "header"));
   }
   if (reads_one_key(route)) {
-    list.push_back(parameter(
-        {"Prefer", "`turn`, `turn=TICKET` or `turn=TICKET; last`: waits in turn for a lock"},
-        "header"));
+    constexpr char preferences[] =
+        "`turn`, `turn=TICKET` or `turn=TICKET; last`: waits in turn for a lock; `claim`: claims "
+        "the key if it is absent";
+    list.push_back(parameter({"Prefer", preferences}, "header"));
+  }
+  if (route.path == "/v1/kv" && route.right == Right::read) {
+    list.push_back(
+        parameter({"Prefer", "`cancel-claims`: first ends the claims under the prefix"}, "header"));
   }
   if (route.path == "/v1/cluster/members" && route.methods == "PUT") {
     list.push_back(parameter({"If-Match", "only if `/v1/cluster` has this ETag"}, "header"));
@@ -175,16 +180,17 @@ json::array parameters_of(const Route& route) {
   return list;
 }
 
-// A waiter also gets these with a 404.
-json::object turn_headers() {
+// The answers to a read's header `Prefer`, which a 404 has too.
+json::object preferred_headers() {
   json::object headers;
+  headers["X-KV-Claim"] = object_with_one("schema", schema_of("integer"));
   headers["X-KV-Turn"] = object_with_one("schema", schema_of("string"));
   headers["X-KV-Ahead"] = object_with_one("schema", schema_of("integer"));
   return headers;
 }
 
 json::object responses_of(const Route& route, bool is_head) {
-  json::object headers = reads_one_key(route) ? turn_headers() : json::object();
+  json::object headers = reads_one_key(route) ? preferred_headers() : json::object();
   headers["X-Raft-Index"] = object_with_one("schema", schema_of("integer"));
   if (route.path.ends_with("{key}")) {
     headers["ETag"] = object_with_one("schema", schema_of("string"));
@@ -206,7 +212,7 @@ json::object responses_of(const Route& route, bool is_head) {
   json::object error =
       object_with_one("content", content_of_body(is_for_people ? "text" : "Problem"));
   error["description"] = "an error";
-  if (reads_one_key(route)) error["headers"] = turn_headers();
+  if (reads_one_key(route)) error["headers"] = preferred_headers();
   responses["default"] = std::move(error);
   return responses;
 }

@@ -68,6 +68,8 @@ constexpr Parameter all_parameters[] = {
     {"by", "what `op=incr` adds: a whole number, also below 0; 1 if absent", "integer"},
     {"cas", "only if the key's last change is the entry at this index; 0: only if it is absent",
      "integer"},
+    {"claim", "only if the key is absent and still has the claim that `X-KV-Claim` has named",
+     "integer"},
     {"confirm", "`all`: yes, every key"},
     {"consistency",
      "`linearizable` (default): sees every write acknowledged before; `stale`: what this node has "
@@ -83,8 +85,8 @@ constexpr Parameter all_parameters[] = {
     {"limit", "how many keys a page has at most: 1000, up to 10000", "integer"},
     {"op", "`incr` or `touch`"},
     {"pin",
-     "`true`: the key expires, but is never evicted; `false`: a short lock or counter is not "
-     "pinned by default",
+     "`true`: the key expires, but is never evicted; `false`: a lock or counter is not pinned by "
+     "default, and `op=touch` removes a pin",
      "boolean"},
     {"prefix", "only keys that begin with it"},
     {"reverse", "`true`: downwards", "boolean"},
@@ -111,7 +113,7 @@ std::span<const Route> routes() {
       {"GET, HEAD", "/v1/kv/{key}", kv, read, "consistency timeout forward index wait ",
        "the exact bytes; `304` with `If-None-Match`; with `index=N` once the key changes after N",
        Unbounded{get_value}, "bytes", "200 304"},
-      {"PUT", "/v1/kv/{key}", kv, write, "ttl pin cas timeout forward ",
+      {"PUT", "/v1/kv/{key}", kv, write, "ttl pin cas claim timeout forward ",
        "the body becomes the value: `201` created, `200` replaced", Bounded{put_value}, "",
        "200 201", "bytes"},
       {"POST", "/v1/kv/{key}", kv, write, "op by ttl pin cas timeout forward ",

@@ -144,6 +144,12 @@ boost::asio::awaitable<Replies> Service::write_now(Call& call, const Command& co
   return written;
 }
 
+bool Service::may_write(const Call& call, BytesView key) const try {
+  return authorize(Right::write, call.request.headers.authorization.value_or("")).covers(key);
+} catch (const Problem&) {
+  return false;
+}
+
 void Service::set_tokens(std::shared_ptr<const Tokens> tokens) {
   {
     const std::lock_guard lock(tokens_mutex_);

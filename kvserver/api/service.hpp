@@ -64,6 +64,8 @@ class Service final : public Responder {
   Permit authorize(Right needed, std::string_view authorization) const {
     return tokens_ ? tokens_->demand(needed, authorization) : Permit{};
   }
+  /// Whether the token of a read may also write this key, or all keys with this prefix.
+  bool may_write(const Call& call, BytesView key) const;
   const std::shared_ptr<const Tokens>& tokens() const { return tokens_; }
   Cache& cache() const { return cache_; }
   EventWriter& events() { return events_; }

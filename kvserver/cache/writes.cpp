@@ -100,25 +100,29 @@ void Cache::set_lifetime(Operation& operation, const Lifetime& asked) const {
   operation.ttl = asked.ttl.value_or(limits_.default_ttl);
   operation.has_default_ttl = !asked.ttl;
   operation.keeps_ttl = asked.keeps_ttl;
+  const bool may_be_lock =
+      operation.ttl.count() != 0 && operation.condition == Condition(Unchanged{});
   if (asked.pin) {
     operation.pin = *asked.pin ? Pin::yes : Pin::no;
-  } else if (is_short_ttl(operation.ttl)) {
+  } else if (std::holds_alternative<Claimed>(operation.condition)) {
+    operation.pin = Pin::no;  // A computed value is no lock.
+  } else if (is_short_ttl(operation.ttl) || may_be_lock) {
     operation.pin = Pin::by_default;
   }
 }
 
-// Whether the committed cluster version has pins, as far as this node knows. The store hears of a
-// version only with the next command.
-bool Cache::has_pins() const {
-  return store_.state().version >= pins_version ||
-         backend_.status().version.machine >= pins_version;
+// Whether the committed cluster version has reached this one, as far as this node knows. The store
+// hears of a version only with the next command.
+bool Cache::has_version(std::uint32_t version) const {
+  return store_.state().version >= version || backend_.status().version.machine >= version;
 }
 
 Cache::Awaitable<Replies> Cache::write(Access& access, const Command& command,
                                        std::span<const Index> any_of) {
   Shape shape;
   shape.has_options = has_options(command);
-  if (shape.has_options && std::ranges::none_of(command, needs_pins) && !has_pins()) {
+  if (shape.has_options && std::ranges::none_of(command, needs_pins) &&
+      !has_version(pins_version)) {
     return write(access, without_pins(command), any_of);
   }
   shape.operations = command.size();
@@ -146,7 +150,8 @@ Cache::Awaitable<Replies> Cache::propose(Access& access, Bytes command, Shape sh
   count_answer(access);
   if (!applied) {
     Refusal refusal(applied.error(), {true, access.is_late()});
-    if (applied.code() == raft::Errc::version_too_old && shape.has_options) {
+    if (applied.code() == raft::Errc::version_too_old && shape.has_options &&
+        !has_version(pins_version)) {
       refusal.detail = "; ttl=keep and a pin for more than a minute need cluster version 5";
     }
     if (applied.code() == raft::Errc::busy &&

@@ -123,7 +123,10 @@ export class Cache {
   /** Reports each change once, from the index `start` or from when the iteration begins. */
   watch(prefix?: Key,
         options?: Options & { start?: number; keysOnly?: boolean }): AsyncGenerator<Event, void>;
-  /** Lets one client compute a missing value while the others wait. */
+  /**
+   * Lets one client compute a missing value while the others wait. If the key is deleted meanwhile,
+   * the value is returned, but not stored.
+   */
   fillOnce(key: Key, compute: () => Value | Promise<Value>,
            ttl?: Ttl | Omit<WriteOptions, "pin">): Promise<Bytes>;
   /** The same as `fillOnce`. */

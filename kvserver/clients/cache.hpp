@@ -793,7 +793,7 @@ class Cache {
       if (operations.size() == 128) flush();
     };
     try {
-      for_each(prefix, add, "keys=true");
+      visit_pages(prefix, add, "keys=true", "cancel-claims");
       flush();
     } catch (Error& error) {
       if (count == 0) throw;
@@ -848,20 +848,7 @@ class Cache {
   // listing.
   Index for_each(const std::string& prefix, const std::function<void(const Entry&)>& visit,
                  const std::string& query = "") {
-    const std::string all = "prefix=" + percent_encode(prefix) + "&" + query;
-    std::optional<Index> first;
-    std::string after;
-    do {
-      const auto page =
-          cache_detail::parse_json(request({Verb::get, "/v1/kv", all + after}).body());
-      if (!first) first = number_in(page, "index");
-      for (const auto& [unnamed, item] : page.get_child("items")) {
-        visit({text_in(item, "key"), text_in(item, "value"), number_in(item, "change_index"),
-               text_in(item, "pin") == "true"});
-      }
-      after = page.count("next") != 0 ? "&after=" + text_in(page, "next") : "";
-    } while (!after.empty());
-    return *first;
+    return visit_pages(prefix, visit, query, nullptr);
   }
 
   // Applies all operations or none. A failed `cas` is an Error with the status 412.
@@ -909,7 +896,8 @@ class Cache {
     }
   }
 
-  // Returns the key's value. If it has none, one client computes it while the others wait.
+  // Returns the key's value. If it has none, one client computes it while the others wait. If the
+  // key is deleted meanwhile, the computed value is returned, but not stored.
   std::string fill_once(const std::string& key, const std::function<std::string()>& compute,
                         const std::string& query = "") {
     if (cache_detail::parameter_in(query, "ttl") == "keep") {
@@ -922,25 +910,15 @@ class Cache {
       lock = lock_or_wait(key, is_closed);
       if (!lock && is_closed()) throw closed_error();
     }
-    std::optional<std::string> value;
+    std::string value;
     try {
-      value = get(key);  // The previous lock holder may have just stored the value.
-      if (!value) {
-        value = compute();
-        const std::string condition = cache_detail::parameter_in(query, "cas") ? "" : "cas=0&";
-        // The server would take a conditional write with a short ttl for a lock, and pin it.
-        const std::string pin = cache_detail::parameter_in(query, "pin") ? "" : "pin=false&";
-        // If another client has set the key meanwhile, return that newer value instead.
-        if (send(Verb::put, key, condition + pin + query, *value).result_int() == 412) {
-          value = get(key).value_or(*value);
-        }
-      }
+      value = fill(key, compute, query);
     } catch (...) {
       unlock(*lock);
       throw;
     }
     unlock(*lock);
-    return *value;
+    return value;
   }
 
   // Sends a request for one key. Returns the response if its status is 2xx, 404, 410 or 412, and
@@ -1084,6 +1062,45 @@ class Cache {
       if (error.status != 413 && error.status != 414) throw;
       return false;
     }
+  }
+
+  // Implements for_each(). Only the first request has the preference, which may be null.
+  Index visit_pages(const std::string& prefix, const std::function<void(const Entry&)>& visit,
+                    const std::string& query, const char* preference) {
+    const std::string all = "prefix=" + percent_encode(prefix) + "&" + query;
+    std::optional<Index> first;
+    std::string after;
+    do {
+      Call call{Verb::get, "/v1/kv", all + after};
+      if (!first && preference != nullptr) call.headers.emplace_back("Prefer", preference);
+      const auto page = cache_detail::parse_json(request(call).body());
+      if (!first) first = number_in(page, "index");
+      for (const auto& [unnamed, item] : page.get_child("items")) {
+        visit({text_in(item, "key"), text_in(item, "value"), number_in(item, "change_index"),
+               text_in(item, "pin") == "true"});
+      }
+      after = page.count("next") != 0 ? "&after=" + text_in(page, "next") : "";
+    } while (!after.empty());
+    return *first;
+  }
+
+  // Returns the computed value, or one that another client has set. The caller holds the lock.
+  std::string fill(const std::string& key, const std::function<std::string()>& compute,
+                   const std::string& query) {
+    Call read = on_key(Verb::get, key, "");
+    read.headers.emplace_back("Prefer", "claim");
+    Response response = exchange(read, options.patience);
+    // The previous lock holder may have just stored the value.
+    if (response.result_int() == 200) return std::move(response.body());
+    const std::string claim(response["X-KV-Claim"]);  // Empty below cluster version 6.
+    const auto cas = cache_detail::parameter_in(query, "cas");
+    std::string added = cas ? "" : "cas=0&";
+    if (!claim.empty() && cas.value_or("0") == "0") added += "claim=" + claim + "&";
+    // The server would take a conditional write for a lock, and pin it.
+    if (!cache_detail::parameter_in(query, "pin")) added += "pin=false&";
+    std::string value = compute();
+    if (send(Verb::put, key, added + query, value).result_int() != 412) return value;
+    return get(key).value_or(std::move(value));
   }
 
   // Tries to acquire the key's lock for fill_once(). If another client holds it, waits up to 2 s

@@ -155,6 +155,8 @@ class _Terms(NamedTuple):
     waited: float = 0  # The seconds that the call has already spent in a queue.
     patience: float | None = None  # A call with its own bypasses the queue and the breaker.
     deadline: float = math.inf  # By time.monotonic. Even a running attempt ends then.
+    # Within `fill_once`, `get` adds the claim of each absent key, and `set` makes it its condition.
+    claims: dict[tuple[int, str], str | None] | None = None  # By the client's id and the path.
 
 
 _USUAL_TERMS = _Terms()
@@ -822,7 +824,11 @@ class Cache:
         self._pool().close()
 
     def get(self, key: Key) -> bytes | None:
-        response = self.send("GET", "kv/" + _key_text(key))
+        path, claims = "kv/" + _key_text(key), _terms.get().claims
+        if claims is None:
+            response = self.send("GET", path)
+        elif (response := self.send("GET", path, prefer="claim")).status == 404:
+            claims.setdefault((id(self), path), response.headers.get("X-KV-Claim"))
         return response.value if response.status == 200 else None
 
     def get_many(self, keys: Iterable[Key]) -> List[bytes | None]:
@@ -849,7 +855,11 @@ class Cache:
     def set(self, key: Key, value: Value, ttl: Ttl | None = None, *,
             pin: bool | None = None) -> None:
         """A key with `pin` expires, but is never evicted."""
-        self._check(self.send("PUT", "kv/" + _key_text(key), value, ttl=_checked_ttl(ttl), pin=pin))
+        path, claims = "kv/" + _key_text(key), _terms.get().claims
+        if claims and (id(self), path) in claims:
+            self._put_claimed(path, value, ttl, bool(pin), claims[id(self), path])
+        else:
+            self._check(self.send("PUT", path, value, ttl=_checked_ttl(ttl), pin=pin))
 
     def compare_and_swap(self, key: Key, value: Value, index: int, ttl: Ttl | None = None, *,
                          pin: bool | None = None) -> int | None:
@@ -878,7 +888,8 @@ class Cache:
         deleted = 0
         try:
             # Unlike the server's route for prefixes, each of these steps can be retried safely.
-            for page in self._pages(prefix, keys=True, limit=_BATCH_OPERATIONS_MAX):
+            pages = self._pages(prefix, "cancel-claims", keys=True, limit=_BATCH_OPERATIONS_MAX)
+            for page in pages:
                 if page.entries:
                     results = self.batch({"op": "delete", "key": entry.key} for entry in page)
                     deleted += sum(result.outcome == "deleted" for result in results)
@@ -896,7 +907,7 @@ class Cache:
         return int(self._check(response).value)
 
     def touch(self, key: Key, ttl: Ttl, *, pin: bool | None = None) -> bool:
-        """Sets a new time to live, and returns whether the key exists."""
+        """Sets a new time to live, and returns whether the key exists. `pin=False` unpins it."""
         response = self.send("POST", "kv/" + _key_text(key), op="touch", ttl=_checked_ttl(ttl),
                              pin=pin)
         return response.status not in (404, 412)  # After a 410 only the value is gone.
@@ -929,7 +940,10 @@ class Cache:
         return Watch(self, prefix, start, keys_only)
 
     def fill_once(self, key: Key, compute: Callable[[], Value], ttl: Ttl = 300) -> bytes:
-        """Returns the key's value. If it has none, one caller computes it while the others wait."""
+        """Returns the key's value. If it has none, one caller computes it while the others wait.
+
+        If the key is deleted meanwhile, the computed value is returned, but not stored.
+        """
         key = _key_text(key)
         lock, wait = "fill/" + key, None
         _check_fill_ttl(ttl)
@@ -953,10 +967,7 @@ class Cache:
                 raise self._closed()
         taken_at = _change_index(self._check(response))
         try:
-            value = self.get(key)  # The previous holder of the lock may have just set it.
-            if value is None:
-                value = self._set_if_absent(key, as_bytes(compute()), ttl)
-            return value
+            return self._fill(key, compute, ttl)
         finally:
             with _under(caller=None), contextlib.suppress(CacheError):  # The lock then expires.
                 self.send("DELETE", "kv/" + lock, cas=taken_at)
@@ -1106,10 +1117,12 @@ class Cache:
             return self._get_part(keys[:half]) + self._get_part(keys[half:])
         return [item and _field(item, "value") for item in page["items"]]
 
-    def _pages(self, prefix: Key, **parameters: Any) -> Iterator[Listing]:
+    def _pages(self, prefix: Key, prefer: str | None = None, **query: Any) -> Iterator[Listing]:
+        """Only the first request has the preference."""
         after = None
         while True:
-            response = self.send("GET", "kv", prefix=_key_bytes(prefix), after=after, **parameters)
+            response = self.send("GET", "kv", prefix=_key_bytes(prefix), after=after,
+                                 prefer=None if after else prefer, **query)
             page = json.loads(self._check(response).value)
             yield Listing([Entry(_key_text(_field(item, "key") or b""),
                                  _field(item, "value") or b"", item.get("change_index", 0))
@@ -1117,17 +1130,28 @@ class Cache:
             if not (after := page.get("next")):
                 return
 
-    def _set_if_absent(self, key: str, value: bytes, ttl: Ttl) -> bytes:
-        """Returns the value, or a newer one that another client has set."""
+    def _fill(self, key: str, compute: Callable[[], Value], ttl: Ttl) -> bytes:
+        """Returns the computed value, or one that another client has set."""
+        path = "kv/" + key
+        claims: dict[tuple[int, str], str | None] = {}
+        with _under(claims=claims):
+            if (value := self.get(key)) is not None:  # The lock's last holder may have set it.
+                return value
+        value, newer = as_bytes(compute()), None
         if getattr(self.set, "__func__", None) is not _OWN_SET:
-            # The override may change the key or the value, and takes no condition.
+            # The override may change the key or the value, and has no parameter for the claim.
             if (newer := self.get(key)) is None:
-                self.set(key, value, ttl)
-        elif Cache.compare_and_swap(self, key, value, 0, ttl, pin=False) is None:
+                with _under(claims=claims):
+                    self.set(key, value, ttl)
+        elif not self._put_claimed(path, value, ttl, False, claims.get((id(self), path))):
             newer = self.get(key)
-        else:
-            return value
         return value if newer is None else newer
+
+    def _put_claimed(self, path: str, value: Value, ttl: Ttl | None, pin: bool,
+                     claim: str | None) -> bool:
+        """Returns whether the value is stored. Below cluster version 6, there is no claim."""
+        response = self.send("PUT", path, value, cas=0, claim=claim, ttl=_checked_ttl(ttl), pin=pin)
+        return response.status != 412 and bool(self._check(response))
 
     def _plan(self, method: str, path: str, query: Mapping[str, object],
               headers: Mapping[str, str], size: int) -> _Call:

@@ -207,7 +207,7 @@ cache_attempt() {
   local url=${node%/} _target="$key?$query" _asked=$_timeout _margin _silence _connecting sent cause
   local _body=${cache_input:-$_stdin} _length _server
   local facts='\n%{http_code},%{size_request},%{size_download},%header{x-raft-index},'
-  facts+='%header{etag},%header{x-raft-node},%header{x-kv-applied},'
+  facts+='%header{etag},%header{x-kv-claim},%header{x-raft-node},%header{x-kv-applied},'
   facts+='%header{content-length},%{errormsg}'
   local _loopback='^(localhost|127(\.[0-9]+){3}|\[::1\])(:[0-9]+)?(/|$)'
   if [[ $url != *://* && -n $token && ! ${url,,} =~ $_loopback ]]; then url=https://$url; fi
@@ -242,7 +242,7 @@ cache_attempt() {
       -H @<([ -z "$token" ] || echo "Authorization: Bearer $token") ${tls[@]+"${tls[@]}"} "$@" \
       -w "$facts" "$url/v1/kv/$_target"
   ) || exit_code=$?
-  IFS=, read -r code sent cache_size index cache_etag _server outcome _length cause \
+  IFS=, read -r code sent cache_size index cache_etag cache_claim _server outcome _length cause \
     <<<"${output##*$'\n'}"
   output=${output%$'\n'*}
   # curl reports a reply that is cut within its head as an empty value without a length. A proxy
@@ -290,10 +290,10 @@ cache_output() {
   [ "${PIPESTATUS[*]}" = "0 0" ]
 }
 
-# cache_add_absent KEY VALUE TTL PIN succeeds with the status 412 if the key is present.
+# cache_add_absent KEY VALUE TTL PIN [CLAIM] succeeds with the status 412 if the key is present.
 cache_add_absent() {
   local cache_input=$2
-  send PUT "$1" "cas=0${3:+&ttl=$3}&pin=$4" --data-binary @- || return
+  send PUT "$1" "cas=0${3:+&ttl=$3}&pin=$4${5:+&claim=$5}" --data-binary @- || return
   [[ $status == 2?? || $status == 412 ]] || cache_refused
 }
 
@@ -306,16 +306,20 @@ cache_release_fill_lock() {
 # cache_is_pin WORD succeeds for the last argument of a write, which may be empty.
 cache_is_pin() { [[ -z $1 || $1 == pin=true || $1 == pin=false ]]; }
 
-# cache_get KEY fails if the key is absent.
-cache_get() {
-  (($# == 1)) || cache_usage "cache_get KEY" || return
-  send GET "$1" "" && [ "$status" = 200 ] || return
+# cache_print_value KEY prints the value that the last request has read.
+cache_print_value() {
   local LC_ALL=C
   if ((${#value} < cache_size)); then
     echo "the value of $1 has a zero byte, which no shell variable can hold" >&2
     return 1
   fi
   printf '%s\n' "$value"
+}
+
+# cache_get KEY fails if the key is absent.
+cache_get() {
+  (($# == 1)) || cache_usage "cache_get KEY" || return
+  send GET "$1" "" && [ "$status" = 200 ] && cache_print_value "$1"
 }
 
 # cache_set KEY VALUE [TTL] [pin=true|pin=false]
@@ -363,8 +367,14 @@ cache_fill_once() {
     cache_patience=0 send GET "$cache_lock" "index=$index&wait=2s" 2>/dev/null || sleep 0.2
   done
   cache_taken=${cache_etag//[^0-9]/}
-  if ! result=$(cache_get "$key"); then  # The previous holder of the lock may have just set it.
-    result=$(cache_output "$@") && cache_add_absent "$key" "$result" "$ttl" false || failed=1
+  if ! send GET "$key" "" -H "Prefer: claim"; then
+    failed=1
+  elif [ "$status" = 200 ]; then  # The previous holder of the lock has just set the key.
+    result=$(cache_print_value "$key") || failed=1
+  else
+    local cache_claimed=$cache_claim  # Empty below cluster version 6.
+    result=$(cache_output "$@") &&
+      cache_add_absent "$key" "$result" "$ttl" false "$cache_claimed" || failed=1
     if [[ $failed == 0 && $status == 412 ]] && cache_newer=$(cache_get "$key"); then
       result=$cache_newer
     fi
@@ -378,7 +388,7 @@ cache_fill_once() {
 eval "$(
   _helpers=$(declare -f cache_read_settings cache_read_durations cache_attempt cache_usage \
     cache_path cache_refused cache_output cache_add_absent cache_release_fill_lock cache_open \
-    cache_is_pin cache_take_name cache_keep_name)
+    cache_is_pin cache_take_name cache_keep_name cache_print_value)
   for _name in send cache_get cache_set cache_delete cache_incr cache_fill_once; do
     _definition=$(declare -f "$_name")
     printf '%s() {\n%s\n%s\n}\n' "$_name" "$_helpers" "${_definition#*$'\n'}"

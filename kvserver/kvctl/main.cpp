@@ -37,7 +37,7 @@ std::vector<Option> lock_options() {
 
 std::vector<Command> all_commands() {
   const Option ttl{"ttl", "DURATION", "let the key expire after this time; keep: as it does now"};
-  const Option pin{"pin", "", "never evict the key; --pin=false declines the pin of a short lock",
+  const Option pin{"pin", "", "never evict the key; --pin=false declines or removes a lock's pin",
                    true};
   const Option cas{"cas", "INDEX",
                    "only if the key last changed at this index, or with 0 is absent"};

@@ -194,6 +194,11 @@ class Counters(Case):
         self.assertEqual([admin.send("GET", "kv/django/:1:" + key).headers["X-KV-Pin"]
                           for key in ("lock", "value")], ["true", None])
 
+    def test_a_touch_for_more_than_an_hour_removes_the_pin_of_add(self):
+        for timeout, pin in [(3600, "true"), (3601, None), (None, None)]:
+            self.assertTrue(cache.add(timeout, "owner", 600) and cache.touch(timeout, timeout))
+            self.assertEqual(admin.send("GET", f"kv/django/:1:{timeout}").headers["X-KV-Pin"], pin)
+
 
 class Names(Case):
     def test_versions_are_separate_keys(self):

@@ -90,13 +90,14 @@ class Client:
     def __call__(self, call: str, key: bytes, *words: object) -> Any:
         return self.ask(call, self.prefix + key, *words)
 
-    def direct(self, method: str, target: str, body: bytes | None = None) -> Reply:
+    def direct(self, method: str, target: str, body: bytes | None = None,
+               headers: dict[str, str] | None = None) -> Reply:
         """Asks a node without the client, through elections."""
-        headers = {} if method == "GET" else {"Idempotency-Key": os.urandom(16).hex()}
+        once = {} if method == "GET" else {"Idempotency-Key": os.urandom(16).hex()}
         replies = []
 
         def is_answered() -> bool:
-            replies.append(self.node.ask(method, target, body, headers))
+            replies.append(self.node.ask(method, target, body, {**once, **(headers or {})}))
             return replies[-1].status < 500
 
         self.cluster.wait(is_answered, f"{method} {target} is answered")

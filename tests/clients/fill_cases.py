@@ -1,12 +1,13 @@
 """The conformance suite's cases for fill_once."""
 from __future__ import annotations
 
+import functools
 from concurrent.futures import ThreadPoolExecutor
 from typing import Callable
 from urllib.parse import unquote_to_bytes
 
 from common import same
-from driving import SHOP, Case, Client, fails, needs
+from driving import SHOP, Case, Client, Failure, fails, needs
 from front import Exchange, Front
 from rig.checks import PATIENCE, expect
 from rig.node import path_of
@@ -54,6 +55,27 @@ def filling_spares_a_newer_value(client: Client) -> None:
     path = path_of(client.prefix + b"page")
     same(fill_while(client, lambda: client.direct("PUT", path, b"newer")), [b"newer"])
     same(client.stored(b"page").body, b"newer")
+
+
+@needs("fill")
+def filling_stores_no_value_that_a_deletion_has_outdated(client: Client) -> None:
+    page, prefix = path_of(client.prefix + b"page"), "/v1/kv?prefix=" + client.prefix.decode()
+    for target, status in [(page, 404), (prefix, 404), (page + "s", 200)]:
+        same(fill_while(client, functools.partial(client.direct, "DELETE", target)), [b"computed"])
+        same((target, client.stored(b"page").status), (target, status))
+
+
+def a_deletion_ends_the_claims_of_other_clients(client: Client) -> None:
+    path = path_of(client.prefix + b"page")
+    client.open(token=SHOP)
+    calls = [("delete", b"page", 412), ("remove", b"page", 412), ("clear", b"pa", 412),
+             ("delete", b"pa", 201), ("clear", b"other", 201)]
+    for call, key, status in filter(lambda each: client.has(each[0]), calls):
+        client.direct("DELETE", path)
+        claim = client.direct("GET", path, headers={"Prefer": "claim"}).headers["X-KV-Claim"]
+        expect(not isinstance(answer := client(call, key), Failure), f"{call} gives {answer}")
+        same((call, key, client.direct("PUT", f"{path}?claim={claim}", b"old").status),
+             (call, key, status))
 
 
 @needs("fill")
@@ -120,6 +142,8 @@ def filling_works_with_a_token_for_one_prefix(client: Client) -> None:
 
 
 CASES: list[Case] = [
-    a_value_is_filled_once, filling_spares_a_newer_value, filling_excludes_other_clients,
+    a_value_is_filled_once, filling_spares_a_newer_value,
+    filling_stores_no_value_that_a_deletion_has_outdated,
+    a_deletion_ends_the_claims_of_other_clients, filling_excludes_other_clients,
     filling_spares_the_lock_of_the_next_holder, a_waiting_caller_follows_the_lock,
     a_waiting_caller_needs_no_long_poll, filling_works_with_a_token_for_one_prefix]

@@ -147,8 +147,23 @@ test("fill_once stores through an override of set", async () => {
   const overtaken = () => own.set("raced", "newer").then(() => "older");
   assert.equal(String(await own.fill_once("js/own", () => "private")), "private");
   assert.equal(String(await own.fill_once("raced", overtaken)), "newer");
-  const stored = await cache.getMany(["js/own", "js/tenant/js/own", "js/tenant/raced"]);
-  assert.deepEqual(stored.map(String), ["null", "private", "newer"]);
+  const deleted = () => cache.delete("js/tenant/gone").then(() => "older");
+  assert.equal(String(await own.fill_once("gone", deleted)), "older");
+  const stored = await cache.getMany(
+    ["js/own", "js/tenant/js/own", "js/tenant/raced", "js/tenant/gone"]);
+  assert.deepEqual(stored.map(String), ["null", "private", "newer", "null"]);
+});
+
+test("a fill that begins after a deletion gets the new value", async (context) => {
+  const front = await proxy(context);
+  let later;
+  const first = await front.cache.fillOnce("js/outdated/page", async () => {
+    await front.cache.deletePrefix("js/outdated/");
+    later = front.cache.fillOnce("js/outdated/page", () => "new");
+    while (!front.requests.some(({ url }) => url.includes("wait="))) await cache.get("js/outdated");
+    return "old";
+  });
+  assert.deepEqual([first, await later].map(String), ["old", "new"]);
 });
 
 test("reads share no request while the values are large", async (context) => {

@@ -276,6 +276,24 @@ def the_waiters_of_an_asynchronous_fill_share_a_result(node: Node) -> None:
         same((asyncio.run(herd()).count(b"page"), fills.call_count), (99, 2))
 
 
+def a_fill_that_begins_after_a_deletion_gets_the_new_value(node: Node) -> None:
+    async def new() -> str:
+        return "new"
+
+    async def outdated() -> str:
+        await cache.delete("outdated")
+        later.append(asyncio.create_task(cache.fill_once("outdated", new)))
+        while not any(fill.lock._waiters for fill in cache._workers().fills.values()):
+            await asyncio.sleep(0.01)
+        return "old"
+
+    async def both():
+        return [await cache.fill_once("outdated", outdated), await later[0]]
+
+    cache, later = AsyncCache(node.http, patience=PATIENCE), []
+    same(asyncio.run(both()), [b"old", b"new"])
+
+
 def durations_may_be_timedeltas(node: Node) -> None:
     hour = timedelta(hours=1)
     cache = Cache([node.http], patience=timedelta(seconds=PATIENCE), timeout=timedelta(minutes=1))
@@ -449,7 +467,9 @@ def fill_once_stores_through_an_override_of_set(node: Node) -> None:
     cache, tenant = Cache(node.http, patience=PATIENCE), Tenant(node.http, patience=PATIENCE)
     same(tenant.fill_once("own", lambda: "private"), b"private")
     same(tenant.fill_once("raced", lambda: tenant.set("raced", "newer") or "older"), b"newer")
-    same(cache.get_many(["own", "tenant/own", "tenant/raced"]), [None, b"private", b"newer"])
+    same(tenant.fill_once("gone", lambda: cache.delete("tenant/gone") or "older"), b"older")
+    same(cache.get_many(["own", "tenant/own", "tenant/raced", "tenant/gone"]),
+         [None, b"private", b"newer", None])
 
 
 def a_fork_may_happen_while_a_thread_reads_headers(node: Node) -> None:
@@ -557,6 +577,7 @@ CASES = [
     a_lock_can_be_tried_renewed_and_lost,
     a_relative_token_file_outlasts_a_chdir,
     the_waiters_of_an_asynchronous_fill_share_a_result,
+    a_fill_that_begins_after_a_deletion_gets_the_new_value,
     durations_may_be_timedeltas,
     a_ttl_of_zero_is_refused_in_each_call,
     a_near_cache_keeps_only_what_its_watch_covers,

@@ -48,6 +48,14 @@ test("a block that has released its lock can take it again", async () => {
   ]), [true, true, true, true]);
 });
 
+test("a block that has released its lock can hold another object of that name", async () => {
+  const lock = new Lock(cache, "successor", { ttl });
+  assert.equal(await lock.hold(async () => {
+    await lock.release();
+    return new Lock(cache, "successor", { ttl }).hold((inner) => inner.isHeld());
+  }), true);
+});
+
 test("many locks need few connections, and a lost one harms no other", async (context) => {
   const front = await proxy(context);
   const locks = times(400, (at) => new Lock(front.cache, `many/${at}`, { ttl }));

@@ -175,6 +175,14 @@ test("the writes of a busy key take two requests", async (context) => {
   assert.equal(requests.length, 2);
 });
 
+test("a touch that removes a pin is neither replaced nor overtaken", async () => {
+  const [key, pinned, unpinned] = ["order/pin", { ttl: 60, pin: true }, { ttl: 60, pin: false }];
+  await Promise.all([cache.set(key, 1, pinned), cache.touch(key, unpinned), cache.touch(key, 90)]);
+  assert.equal((await cache.entry(key)).pin, undefined);
+  await Promise.all([cache.incr(key), cache.touch(key, unpinned), cache.incr(key, pinned)]);
+  assert.equal((await cache.entry(key)).pin, true);
+});
+
 test("increments and touches do not wait for each other one by one", async (context) => {
   for (const signal of [undefined, new AbortController().signal]) {
     await cache.delete("order/counter");

@@ -24,7 +24,7 @@ from kvserver_client.django import DjangoCache
 site = DjangoCache(sys.argv[1], {"OPTIONS": {"patience": 240}})
 site.set_many({"float": 0.5, "whole": 1}, 600)
 site.set("lasting", 0.5, None)
-print(site.add("lock", 1, 30), site.get_or_set("page", "a", 30), site.touch("page", 3600),
+print(site.add("lock", 1, 30), site.get_or_set("page", "a", 30), site.touch("page", 3601),
       *map(site.incr, ["float", "whole", "lasting"]), site.client.ttl("django/:1:float") <= 601)
 """
 
@@ -45,6 +45,10 @@ def short_pins_work(cache):
           cache.get_many(["made", "code"])], [b"a", True, [b"in a task", b"1"]])
 
 
+def fills_need_no_claim(cache):
+    same([cache.fill_once("filled/page", lambda: "a"), cache.delete_prefix("filled/")], [b"a", 1])
+
+
 def long_pins_are_refused(cache):
     for call in (Lock(cache, "long", 61).acquire, lambda: is_allowed(cache, "long", 1, 61),
                  lambda: cache.set("long", "", 61, pin=True)):
@@ -63,6 +67,7 @@ def main(kvserver):
         (node,) = cluster.nodes
         cache = Cache(node.http, patience=PATIENCE)
         short_pins_work(cache)
+        fills_need_no_claim(cache)
         long_pins_are_refused(cache)
         copy_package(CLIENTS, folder)
         same(run(folder, PYTHON, "-B", "-c", SITE, node.http), "True a True 1.5 2 1.5 True\n")

@@ -24,13 +24,14 @@ from django.core.exceptions import ImproperlyConfigured  # type: ignore[import]
 from django.db import connections  # type: ignore[import]
 
 from ..cache import (_BATCH_OPERATIONS_MAX, _CALLS_MAX, Cache, RequestFailed, Response, Ttl,
-                     _Caller, _change_index, _duration_text, _under)
+                     _Caller, _change_index, _duration_text, _seconds, _under)
 
 __all__ = ["DjangoCache"]
 
 _KEY_BYTES_MAX = 2000  # Percent-encoded, such a key still fits into a proxy's request line.
 _BATCH_BYTES_MAX = 1 << 20
 _TTL_MAX = 100 * 365 * 86400  # The server refuses more.
+_LOCK_SECONDS_MAX = 3600  # The server pins no key for longer by default.
 _NO_ROOM = (413, 507)  # The value is too large, or the cluster is full.
 _COUNTER = re.compile(rb"-?\d+")
 _EXPIRED = "expired"  # In place of a time to live.
@@ -281,7 +282,11 @@ class DjangoCache(base.BaseCache):  # type: ignore[misc]
               version: int | None = None) -> bool:
         name, ttl = self._key(key, version), self._ttl(timeout)
         with self._may_fail("touch"):
-            return self.client.remove(name) if ttl == _EXPIRED else self.client.touch(name, ttl)
+            if ttl == _EXPIRED:
+                return self.client.remove(name)
+            # A key that `add` has pinned must not fill the cache for long.
+            pin = False if _seconds(ttl) > _LOCK_SECONDS_MAX else None
+            return self.client.touch(name, ttl, pin=pin)
         return False
 
     def incr(self, key: Any, delta: Any = 1, version: int | None = None) -> Any:

@@ -3,6 +3,7 @@ raft_test(http_test QUICK
     backup_test.cpp
     browser_policy_test.cpp
     cache_test.cpp
+    claims_test.cpp
     data_folder_test.cpp
     documents_test.cpp
     fake_backend.cpp

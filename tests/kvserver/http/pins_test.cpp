@@ -35,7 +35,10 @@ TEST_CASE("a write pins by its parameter, its header or the default", "[http][pi
            {"/set?key=k&value=v&ttl=1h&pin", std::nullopt, true},
            {"/v1/kv/k?ttl=60", std::nullopt, false},
            {"/v1/kv/k?ttl=60&cas=0", std::nullopt, true},
-           {"/v1/kv/k?ttl=61&cas=0", std::nullopt, false},
+           {"/v1/kv/k?ttl=1h&cas=0", std::nullopt, true},
+           {"/v1/kv/k?ttl=1h&cas=0", "false", false},
+           {"/v1/kv/k?ttl=3601&cas=0", std::nullopt, false},
+           {"/v1/kv/k?op=incr&ttl=61", std::nullopt, false},
            {"/v1/kv/k?ttl=60&cas=0", "false", false},
            {"/v1/kv/k?op=incr&ttl=60", std::nullopt, true},
            {"/v1/kv/k?op=incr&ttl=60&pin=false", "false", false}}));
@@ -62,6 +65,21 @@ TEST_CASE("in a batch the field goes before the header", "[http][pin]") {
   CHECK_THAT(f.get("/metrics"), Catch::Contains("\nkv_pinned_keys 1\n") &&
                                     Catch::Contains("\nkv_pinned_bytes 259\n") &&
                                     Catch::Contains("\nkv_unevictable_bytes 389\n"));
+}
+
+TEST_CASE("a batch pins a long lock, and a touch with pin=false unpins it", "[http][pin]") {
+  Pinning f;
+  f.post("/v1/batch", {}, R"([{"op":"put","key":"k","value":"me","ttl":600,"cas":0}])");
+  CHECK(f.is_pinned("k"));
+  const auto [target, pin, body] =
+      GENERATE(table<std::string, std::optional<std::string>, std::string>(
+          {{"/v1/kv/k?op=touch&ttl=2h&pin=false", std::nullopt, ""},
+           {"/v1/kv/k?op=touch&ttl=keep", "false", ""},
+           {"/v1/batch", std::nullopt, R"([{"op":"touch","key":"k","ttl":60,"pin":false}])"},
+           {"/v1/batch", "false", R"([{"op":"touch","key":"k","ttl":7200}])"}}));
+  CAPTURE(target, body);
+  CHECK(f.post(target, pin, body).status == 200);
+  CHECK_FALSE(f.is_pinned("k"));
 }
 
 TEST_CASE("a pin that makes no sense is refused", "[http][pin]") {
@@ -101,6 +119,8 @@ TEST_CASE("version 4 takes the pins that its last minute keeps, and no others", 
   CHECK(f.post("/v1/kv/a?ttl=60&cas=0").status == 201);
   CHECK(f.post("/v1/kv/b?ttl=60", "true").status == 201);
   CHECK(f.post("/v1/kv/c?ttl=1h", "false").status == 201);
+  CHECK(f.post("/v1/kv/c?op=touch&ttl=2h", "false").status == 200);
+  CHECK(f.post("/v1/kv/d?ttl=1h&cas=0").status == 201);
   for (const char* target :
        {"/v1/kv/a?ttl=61&pin=true", "/v1/kv/a?ttl=keep", "/v1/kv/n?op=incr&pin=true"}) {
     const Response refused = f.post(target);

@@ -162,7 +162,25 @@ TEST_CASE("clients read without a token only what the file allows to all", "[htt
   }
 }
 
-// A browser would ask for a password in front of the dashboard's own dialog, and keep it.
+TEST_CASE("a claim and its cancellation need the right to write", "[http][tokens]") {
+  const TokenFile file("read r\nwrite w prefix=own/\nread w\n");
+  ServerFixture f;
+  f.service.set_tokens(kv::Tokens::read(file.path).value());
+  const auto [target, token, entries] =
+      GENERATE(table<std::string, std::string, std::size_t>({{"/v1/kv/own/k", "w", 1},
+                                                             {"/v1/kv/own/k", "r", 0},
+                                                             {"/v1/kv/k", "w", 0},
+                                                             {"/v1/kv?prefix=own/", "w", 1},
+                                                             {"/v1/kv?prefix=own/", "r", 0},
+                                                             {"/v1/kv?prefix=own", "w", 0},
+                                                             {"/v1/kv", "w", 0}}));
+  CAPTURE(target, token);
+  const RawReply reply =
+      f.client().ask(get(target, bearer(token) + "Prefer: claim, cancel-claims\r\n"));
+  CHECK(reply.status == (target.starts_with("/v1/kv/") ? 404 : 200));
+  CHECK(f.backend.commands.size() == entries);
+}
+
 TEST_CASE("only a client that may write a lock gets a place in its queue", "[http][tokens]") {
   const TokenFile file("read r\nwrite w prefix=own/\nread w\n");
   ServerFixture f;
@@ -177,6 +195,7 @@ TEST_CASE("only a client that may write a lock gets a place in its queue", "[htt
   CHECK_FALSE(has_ticket("own/lock", "r"));
 }
 
+// A browser would ask for a password in front of the dashboard's own dialog, and keep it.
 TEST_CASE("programs are offered Basic authentication, and browsers are not", "[http][tokens]") {
   const TokenFile file("anonymous read prefix=pub/\nread secret\n");
   ServerFixture f;
