@@ -93,12 +93,12 @@ Operation parse_operation(const Cache& cache, const Call& call, const json::valu
   if (content) operation.value = *content;
   call.check_value(operation.value);
 
+  cache.set_lifetime(operation, lifetime_of(object, operation.kind, pin));
   if (object.contains("cas")) {
     const auto cas = whole_number(object, "cas");
     if (!cas) throw bad_request("cas is the index of the last change; 0: absent");
     operation.condition = Unchanged{{*cas}};
   }
-  cache.set_lifetime(operation, lifetime_of(object, operation.kind, pin));
   return operation;
 }
 

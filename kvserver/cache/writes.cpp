@@ -100,13 +100,9 @@ void Cache::set_lifetime(Operation& operation, const Lifetime& asked) const {
   operation.ttl = asked.ttl.value_or(limits_.default_ttl);
   operation.has_default_ttl = !asked.ttl;
   operation.keeps_ttl = asked.keeps_ttl;
-  const bool may_be_lock =
-      operation.ttl.count() != 0 && operation.condition == Condition(Unchanged{});
   if (asked.pin) {
     operation.pin = *asked.pin ? Pin::yes : Pin::no;
-  } else if (std::holds_alternative<Claimed>(operation.condition)) {
-    operation.pin = Pin::no;  // A computed value is no lock.
-  } else if (is_short_ttl(operation.ttl) || may_be_lock) {
+  } else if (is_short_ttl(operation.ttl)) {
     operation.pin = Pin::by_default;
   }
 }
