@@ -93,7 +93,8 @@ class Client:
     def direct(self, method: str, target: str, body: bytes | None = None,
                headers: dict[str, str] | None = None) -> Reply:
         """Asks a node without the client, through elections."""
-        once = {} if method == "GET" else {"Idempotency-Key": os.urandom(16).hex()}
+        takes_key = method != "GET" and not target.startswith("/v1/kv?")
+        once = {"Idempotency-Key": os.urandom(16).hex()} if takes_key else {}
         replies = []
 
         def is_answered() -> bool:

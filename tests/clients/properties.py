@@ -66,6 +66,18 @@ def fill(cache: Cache, lock: Lock) -> None:
         cache.incr("seen/fill" if is_ours else "seen/overtaken fill")
 
 
+def change_the_source_and_fill(cache: Cache, lock: Lock) -> None:
+    def compute() -> bytes:
+        value = cache.get("source")
+        time.sleep(random.random() / 10)
+        return value
+
+    newest = cache.incr("source")
+    random.choice([cache.delete, cache.delete_prefix])("derived")
+    filled = int(cache.fill_once("derived", compute))
+    expect(filled >= newest, f"a fill gives {filled} after the deletion for {newest}")
+
+
 def disturb_filling(cache: Cache, lock: Lock) -> None:
     """Deleting the lock stands in for its expiry, which takes 30 s."""
     if random.random() < 0.25:
@@ -83,7 +95,7 @@ def work(*nodes: str) -> None:
             step(cache, lock)
             time.sleep(random.random() / 5)
 
-    steps = [count_under_the_lock] * 3 + [fill] * 2 + [disturb_filling]
+    steps = [count_under_the_lock] * 3 + [fill, change_the_source_and_fill] * 2 + [disturb_filling]
     with ThreadPoolExecutor(len(steps)) as pool:
         running = [pool.submit(repeat, step) for step in steps]
         wait(running, return_when=FIRST_EXCEPTION)
