@@ -357,6 +357,18 @@ TEST_CASE("a node that stops is not chosen as the successor", "[slow]") {
   CHECK(t.group.leader() == (is_first ? t.third : t.follower));
 }
 
+// Catches a transfer that is refused just after the founding, because its target lags by one entry.
+TEST_CASE("a node that knows no members yet does not decline to lead", "[slow]") {
+  Text text;
+  HandNode node(NodeId{2}, std::make_unique<VolatileText>(text));
+  open_replica(node, {});
+  node.replica->receive(Message{NodeId{1}, node.id, Term{2}, Heartbeat{}});
+  node.replica->pump();
+  REQUIRE(node.replica->core().leader() == NodeId{1});
+  REQUIRE(node.outbox.messages.size() == 1);
+  CHECK(std::get<HeartbeatReply>(node.outbox.messages[0].body).mark.health.can_lead());
+}
+
 TEST_CASE("a command that is slow on all nodes moves no leader", "[slow]") {
   Texts t(true, {});
   const Term term = t.status(t.leader).term;

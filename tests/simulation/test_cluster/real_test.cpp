@@ -65,7 +65,7 @@ class Story {
   void with_a_majority() {
     using enum raft::ReadLevel;
     note("write", [&] { return at(3).execute("up"); });
-    note("transfer", [&] { at(3).transfer_leadership(2); });
+    at(3).transfer_leadership(2);  // The rest needs it, so a refusal ends the test with its reason.
     raft::ProposeOptions bound;
     bound.term = at(2).await_leadership();
     note("bound write", [&] { return at(2).propose("up", bound).reply; });

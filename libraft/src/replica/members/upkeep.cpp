@@ -63,6 +63,8 @@ bool Upkeep::may_lead() const {
   if (context_.is_stopping()) return false;
   if (core_.is_leader() || !core_.leader()) return true;
   const Membership& members = *core_.membership().membership;
+  // A new node hears its leader before it has the first entry, and so knows no voters to reach.
+  if (members.members.empty()) return true;
   return core::has_quorum(members, [&](NodeId voter) {
     if (voter == core_.id() || voter == core_.leader()) return true;
     if (const auto heard = context_.last_heartbeat(voter)) return !heard->is_silent;
