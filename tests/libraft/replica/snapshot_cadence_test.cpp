@@ -334,6 +334,27 @@ TEST_CASE("small batches rewrite large values only after a quarter of their size
   if (has_large_values) CHECK(taken_after(20) == 1);
 }
 
+// Would catch a longer log, and so a slower start, for values that are near the limit of "large".
+TEST_CASE("operations of one size get their snapshots by their number", "[replica][snapshot]") {
+  constexpr std::size_t bytes_per_entry = Ballast::bytes / 100;
+  GroupOptions options;
+  options.retention.snapshot_bytes_per_entry = bytes_per_entry;
+  options.retention.snapshot_log_bytes = 100;
+  options.retention.count_operations = [](BytesView) -> std::size_t { return 10; };
+  Absent nodes(options);
+  nodes.take_snapshot();
+  const std::size_t bytes = bytes_per_entry * GENERATE(1U, 24U, 25U, 50U) / 100;
+  for (int snapshots = 0; snapshots < 10; ++snapshots) {
+    int operations = 0;
+    for (const auto before = nodes.taken(); nodes.taken() == before; operations += 10) {
+      REQUIRE(operations <= 150);
+      nodes.write(10 * bytes);
+      nodes.group.run_for(200ms);
+    }
+    CHECK(operations >= 100);
+  }
+}
+
 // --- after a failure ---
 
 // Would catch a pause that keeps the length to which earlier failures have doubled it.
