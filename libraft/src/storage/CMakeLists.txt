@@ -29,6 +29,7 @@ raft_layer(rocks TOGETHER
     disk_space.cpp
     rocks/compaction_pool.cpp
     rocks/directory_lock.cpp
+    rocks/manifest_fields.cpp
     rocks/manifest_summary.cpp
     rocks/open_folder.cpp
     rocks/posix_files.cpp

@@ -11,6 +11,7 @@
 #include "crash_copy.hpp"
 #include "log_samples.hpp"
 #include "storage/rocks/rocks_engine.hpp"
+#include "storage/rocks/synced_ends.hpp"
 #include "temporary_folder.hpp"
 
 namespace raft::rocks_power_cut_cases {
@@ -255,7 +256,18 @@ TEST_CASE("a torn first batch is cut off although its value is a log of RocksDB"
     write_file(wal, read_file(wal).replace(512, 512, 512, '\0'));
     CHECK(World::keys_in(*value_of(open(folder / "cut"))).empty());
   }
-  SECTION("without it they may be synced records of release aa8bf2e, and stay") {
+  SECTION("the synced ends show that no batch was acknowledged") {
+    write_file(wal, read_file(wal).replace(0, 512, 512, '\0'));
+    CHECK(World::keys_in(*value_of(open(folder / "cut"))).empty());
+  }
+  SECTION("without both they may be synced records of release aa8bf2e, and stay") {
+    fs::remove(folder / "cut/synced");
+    if (const bool has_run_later_release = GENERATE(false, true); has_run_later_release) {
+      storage::SyncedEndsWriter ends;
+      check_done(ends.begin(folder / "cut"));
+      ends.synced("MANIFEST-000001");
+      ends.opened();
+    }
     const Bytes damaged = read_file(wal).replace(0, 512, 512, '\0');
     write_file(wal, damaged);
     const auto engine = open(folder / "cut");
@@ -263,6 +275,14 @@ TEST_CASE("a torn first batch is cut off although its value is a log of RocksDB"
     CHECK(engine.error().code == Errc::corrupt);
     CHECK(read_file(wal) == damaged);
   }
+}
+
+// Would catch: a first batch that is cut off with all later ones, because its mark is lost.
+TEST_CASE("a lost first sector is refused once its batch was acknowledged",
+          "[storage][rocks][rot]") {
+  World world(300);
+  if (GENERATE(false, true)) world.lose_synced_ends();
+  check_refused(world, Bytes(world.whole()).replace(0, 512, 512, '\0'));
 }
 
 }  // namespace raft::rocks_power_cut_cases

@@ -171,6 +171,15 @@ Bytes with_record(Bytes manifest, std::size_t bytes) {
   return manifest;
 }
 
+/// A key in which every sector has bytes that look like a record.
+Bytes key_of_records(std::size_t bytes) {
+  Bytes record;
+  storage::append_record(record, Bytes(100, 'r'));
+  Bytes key;
+  while (key.size() < bytes) key += record;
+  return key;
+}
+
 Result<void> commit_step(DurableMap& map, std::uint64_t step) {
   map.put(key_of(step), "value").value();
   return map.commit({step}, {});
@@ -270,6 +279,40 @@ TEST_CASE("a map keeps every durable commit wherever its manifest is torn",
     }
     CHECK(opens_unaided(torn));
   }));
+}
+
+// Would catch a node that does not start after a power cut, because of what a client had stored.
+TEST_CASE("a torn record of a manifest may have keys that look like records",
+          "[storage][rocks][crash][torn]") {
+  const TemporaryFolder folder;
+  const std::string path = folder / "map";
+  const std::size_t key_bytes = GENERATE(2 * sector_bytes, block_bytes * 5 / 8);
+  std::size_t synced = 0;
+  {
+    const auto database = value_of(storage::MapDatabase::open(path, {}));
+    const auto map = value_of(storage::map_over(database));
+    check_done(commit_step(*map, 1));
+    check_done(database->flush());
+    synced = fs::file_size(newest(path, "MANIFEST"));
+    check_done(map->put(key_of_records(key_bytes), "value"));
+    check_done(map->commit({2}, {}));
+    check_done(database->flush());
+  }
+  const fs::path manifest = newest(path, "MANIFEST");
+  const Bytes whole = content_of(manifest);
+  for (std::size_t at = (synced / sector_bytes + 1) * sector_bytes; at + 1 < whole.size();
+       at += sector_bytes) {
+    for (const Bytes& torn : {whole.substr(0, at), zeroed_from(whole, at)}) {
+      CAPTURE(at, torn.size());
+      overwrite(manifest, torn);
+      CHECK(value_of(verify_disk_map(path)) == Index{1});
+    }
+  }
+
+  // A header that claims a real record too is still found out.
+  if (whole.size() > block_bytes) return;
+  overwrite(manifest, with_record(whole, 1).replace(synced, 6, "????\xff\x3f"));
+  CHECK(verify_disk_map(path).code() == Errc::corrupt);
 }
 
 TEST_CASE("a log's manifest is refused for damage that no power cut explains",

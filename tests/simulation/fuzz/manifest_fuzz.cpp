@@ -16,15 +16,20 @@
 namespace raft::fuzz {
 namespace {
 
-// The filler is a field with the tag 8193, which a reader may skip.
+Bytes with_length(BytesView text) {
+  Bytes length;
+  std::size_t rest = text.size();
+  for (; rest >= 0x80; rest >>= 7) length += static_cast<char>(rest | 0x80);
+  return (length + static_cast<char>(rest)).append(text);
+}
+
+// The filler is a field with the tag 8193, which a reader may skip. Bytes that look like a record
+// become a table's first key, because a user chooses nothing else in a manifest.
 Bytes make_edit(BytesView fields, std::size_t filler) {
   Bytes edit(fields);
-  if (filler == 0) return edit;
-  edit += "\x81\x40";
-  std::size_t rest = filler;
-  for (; rest >= 0x80; rest >>= 7) edit += static_cast<char>(rest | 0x80);
-  edit += static_cast<char>(rest);
-  return edit.append(filler, 'x');
+  if (filler != 0) edit += "\x81\x40" + with_length(Bytes(filler, 'x'));
+  if (!RocksFile::contains_record(edit)) return edit;
+  return "\x67\x01\x7f\x01" + with_length(edit) + with_length("z") + "\x01\x01\x01";
 }
 
 std::optional<Bytes> summary_of(const std::string& path) {
@@ -49,19 +54,17 @@ void check_rewritten(const Bytes& summary) {
 
 void check_manifest(BytesView input) {
   static const RocksFolder folder;
-  const std::string name = "MANIFEST-000005";
   const RocksFile file(input, make_edit);
-  folder.write("CURRENT", name + "\n");
-  const std::string path = folder.write_synced(name, file);
+  const std::string path = folder.write_synced(current_manifest, file);
 
   const auto torn = storage::check_manifests(folder.path());
   const bool is_accepted = torn && storage::find_torn_batch(folder.path());
   const std::optional<Bytes> summary = summary_of(path);
   const std::vector<Bytes> records = records_of(file.content);
-  RAFT_ASSERT(folder.read(name) == file.content);
+  RAFT_ASSERT(folder.read(current_manifest) == file.content);
   RAFT_ASSERT(torn || torn.code() == Errc::corrupt);
-  // A manifest's records have no mark, so a nested one counts as a later record; see wal_tail.cpp.
-  RAFT_ASSERT(is_accepted || !file.is_power_cut || file.has_nested_fragment());
+  // Rot in a synced record of a map leaves the same bytes, and a map records no synced ends.
+  RAFT_ASSERT(is_accepted || !file.is_power_cut || file.has_record_after_lost_sector());
   RAFT_ASSERT(!is_accepted || file.is_forged || file.is_kept_by(records));
   RAFT_ASSERT(summary || !torn || !torn->has_value());
   if (!summary) return;

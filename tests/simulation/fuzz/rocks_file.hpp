@@ -61,14 +61,17 @@ class RocksFile {
            std::equal(found.begin(), found.end(), records.begin());
   }
 
-  /// Returns whether the unsynced record contains bytes that form a valid fragment.
-  bool has_nested_fragment() const {
-    for (std::size_t at = synced_bytes + header_bytes; at + header_bytes <= content.size(); ++at) {
-      const BytesView fragment = BytesView(content).substr(at);
-      const bool begins_record = fragment[header_bytes - 1] == 1 || fragment[header_bytes - 1] == 2;
-      if (begins_record && util::Reader(fragment).u32() == checksum_of(fragment)) return true;
+  /// Returns whether some of these bytes form a valid fragment that begins a record.
+  static bool contains_record(BytesView bytes) {
+    for (; bytes.size() >= header_bytes; bytes.remove_prefix(1)) {
+      const bool begins_record = bytes[header_bytes - 1] == 1 || bytes[header_bytes - 1] == 2;
+      if (begins_record && util::Reader(bytes).u32() == checksum_of(bytes)) return true;
     }
     return false;
+  }
+
+  bool has_record_after_lost_sector() const {
+    return first_lost_ < content.size() && contains_record(BytesView(content).substr(first_lost_));
   }
 
   std::vector<Bytes> records;
@@ -110,6 +113,7 @@ class RocksFile {
     const std::size_t begin = offset < synced_bytes ? sector : std::max(sector, synced_bytes);
     const std::size_t size = std::min(sector + sector_bytes, content.size()) - begin;
     content.replace(begin, size, size, '\0');
+    first_lost_ = std::min(first_lost_, begin);
   }
 
   void forge(std::size_t offset) {
@@ -119,6 +123,8 @@ class RocksFile {
     content.replace(offset, masked.size(), masked);
     is_forged = true;
   }
+
+  std::size_t first_lost_ = Bytes::npos;
 };
 
 /// The whole records at the start of a file, up to its end or its first damage.
@@ -131,10 +137,15 @@ inline std::vector<Bytes> records_of(const Bytes& content) {
   return records;
 }
 
+inline const std::string current_manifest = "MANIFEST-000005";
+
 /// A temporary folder for the parsers, which take a path.
 class RocksFolder {
  public:
-  RocksFolder() { RAFT_ASSERT(::mkdtemp(path_.data()) != nullptr); }
+  RocksFolder() {
+    RAFT_ASSERT(::mkdtemp(path_.data()) != nullptr);
+    write("CURRENT", current_manifest + "\n");
+  }
   ~RocksFolder() { std::filesystem::remove_all(path_); }
   RocksFolder(const RocksFolder&) = delete;
   RocksFolder& operator=(const RocksFolder&) = delete;
@@ -152,8 +163,11 @@ class RocksFolder {
   std::string write_synced(const std::string& name, const RocksFile& file) const {
     storage::SyncedEndsWriter ends;
     RAFT_ASSERT(ends.begin(path_).has_value());
-    ends.appended(name, file.synced_bytes);
-    ends.synced(name);
+    ends.synced(current_manifest);
+    if (file.synced_bytes > 0) {
+      ends.appended(name, file.synced_bytes);
+      ends.synced(name);
+    }
     ends.opened();
     ends.acknowledged();
     return write(name, file.content);

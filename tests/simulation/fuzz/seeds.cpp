@@ -205,7 +205,7 @@ void add_rocks_files(const Corpus& corpus, const std::string& target,
 
 void add_rocks_files(const Corpus& corpus) {
   add_rocks_files(corpus, "wal", {"first", "second", "third"});
-  // manifest_summary.cpp names the tags. Log 4 is flushed, so the manifest needs a summary.
+  // manifest_fields.hpp names the tags. Log 4 is flushed, so the manifest needs a summary.
   const auto table = [](std::uint64_t level, std::uint64_t number) {
     return varints({103, level, number, 900, 1, 'a', 1, 'z', 1, 2, 6, 1, 7, 1});
   };

@@ -1,102 +1,22 @@
-// Parses a RocksDB manifest and builds a cleaned copy of it in memory; summary.hpp explains why. A
-// manifest is a sequence of records, framed as in RocksDB's write-ahead log. Each record is a list
-// of fields, and each field is a tag and a value:
-//
-//   record := ( tag:varint value )*        layout_of() describes the value of each tag
 #include "storage/rocks/manifest_summary.hpp"
 
 #include <algorithm>
-#include <array>
 #include <cstdint>
 #include <map>
 #include <optional>
-#include <string_view>
 #include <utility>
 
 #include <libraft/bytes.hpp>
+#include "storage/rocks/manifest_fields.hpp"
 #include "storage/rocks/posix_files.hpp"
-#include "storage/rocks/rocks_common.hpp"
 #include "storage/rocks/wal_tail.hpp"
 
 namespace raft::storage {
 namespace {
 
+using namespace manifest;
+
 constexpr std::uint64_t long_manifest_bytes = std::uint64_t{32} << 20;
-
-enum Tag : std::uint64_t {
-  comparator = 1,
-  log_number = 2,
-  next_file_number = 3,
-  last_sequence = 4,
-  deleted_table = 6,
-  previous_log_number = 9,
-  oldest_log_number = 10,
-  added_table = 103,
-  last_column_family = 203,
-  added_blob_file = 400,
-  blob_garbage = 401,
-  skippable = 8192,  // A tag with this bit has a string value, which older RocksDB can skip.
-  added_wal = 8199,
-  deleted_wals = 8200,
-};
-
-// Returns the layout of a tag's value, or "" for an unknown tag. In a layout, 'n' stands for a
-// varint, and 's' for a string with a varint length. A digit N stands for a list of tagged strings
-// that ends with tag N.
-std::string_view layout_of(std::uint64_t tag) {
-  switch (tag) {
-    case log_number:
-    case next_file_number:
-    case last_sequence:
-    case previous_log_number:
-    case oldest_log_number:
-    case last_column_family:
-      return "n";
-    case deleted_table:
-      return "nn";  // Level and file number. added_table begins with the same two.
-    case added_table:
-      return "nnnssnn1";
-    case added_blob_file:
-      return "nnnss0";  // Here and in blob_garbage, the first "nn" is file number and blob count.
-    case blob_garbage:
-      return "nnn0";
-    default:
-      return tag == comparator || (tag & skippable) != 0 ? "s" : "";
-  }
-}
-
-struct Field {
-  std::uint64_t tag = 0;
-  /// A field's value is a sequence of parts (see layout_of()). This holds one number for each of
-  /// the first two parts:
-  /// - For a numeric part, the number itself, such as a table's level or file number.
-  /// - For a string, the varint that starts its content, such as the log number in added_wal.
-  std::array<std::uint64_t, 2> numbers{};
-  Bytes bytes;  ///< The whole encoded field, including its tag.
-};
-
-// Removes and returns the first field of `record`. Returns nullopt if it is unknown or incomplete.
-std::optional<Field> take_field(BytesView& record) {
-  util::Reader in(record);
-  Field field;
-  field.tag = take_varint(in);
-  const std::string_view layout = layout_of(field.tag);
-  for (std::size_t part = 0; part < layout.size(); ++part) {
-    std::uint64_t number = take_varint(in);
-    if (layout[part] == 's') {
-      util::Reader text(in.take(number));
-      number = take_varint(text);
-    } else if (layout[part] != 'n') {
-      const std::uint64_t end = layout[part] == '1' ? 1 : 0;
-      for (; in.ok() && number != end; number = take_varint(in)) in.take(take_varint(in));
-    }
-    if (part < field.numbers.size()) field.numbers[part] = number;
-  }
-  if (layout.empty() || !in.ok()) return std::nullopt;
-  field.bytes = record.substr(0, record.size() - in.remaining());
-  record.remove_prefix(field.bytes.size());
-  return field;
-}
 
 // Replays a manifest, and keeps the fields that still apply. A file stays listed until a later
 // field deletes it.
@@ -121,12 +41,12 @@ class LiveFields {
   Bytes to_manifest() const {
     Bytes settings;
     for (const auto& [tag, field] : settings_) settings += field.bytes;
-    Bytes manifest;
-    append_record(manifest, settings);
+    Bytes file;
+    append_record(file, settings);
     for (const Fields* files : {&blob_files_, &tables_, &wals_}) {
-      for (const auto& [number, field] : *files) append_record(manifest, field.bytes);
+      for (const auto& [number, field] : *files) append_record(file, field.bytes);
     }
-    return manifest;
+    return file;
   }
 
  private:

@@ -13,7 +13,9 @@
 // Every batch is synced before the next is written. So only the last record can be torn; a damaged
 // record with a valid one behind it was damaged later. The valid one is searched for at every
 // offset, for the lengths in between may be damaged. It must bear the file's mark: else a torn
-// batch would count as damaged if a client had stored bytes in it that look like a record.
+// batch would count as damaged if a client had stored bytes in it that look like a record. A torn
+// first batch leaves the mark unknown. Then nothing is searched if synced_ends.hpp shows that no
+// batch of the file was acknowledged.
 //
 // The log is only appended to, partly over zeros that were written ahead (see wal_files.hpp). So
 // bytes that did not reach the disk are beyond the end of the file or read as zeros. A damaged
@@ -23,8 +25,9 @@
 // file that was cut short. These are taken for torn unless synced_ends.hpp knows of their sync.
 //
 // A manifest has the same framing and is checked by the same rules, but its records have no mark.
-// RocksDB may sync several of them at once. If a power cut tears one and spares a later one, the
-// manifest counts as damaged, since a looser rule would hide real damage.
+// Instead, a valid record does not count if the damaged record's header and fields both show that
+// it lies in a table's key. If a power cut loses a sector and spares a later one with a valid
+// record, the manifest may count as damaged, since a looser rule would hide real damage.
 #include "storage/rocks/wal_tail.hpp"
 
 #include <algorithm>
@@ -40,6 +43,7 @@
 
 #include <libraft/bytes.hpp>
 #include "storage/posix.hpp"
+#include "storage/rocks/manifest_fields.hpp"
 #include "storage/rocks/posix_files.hpp"
 #include "storage/rocks/synced_ends.hpp"
 #include "util/crc32c.hpp"
@@ -282,20 +286,30 @@ Error rotten_manifest(const std::string& path, std::uint64_t offset) {
   return {Errc::corrupt, path + " has rotted at offset " + std::to_string(offset)};
 }
 
+// Whether `inner` lies in a key of the invalid fragment at `offset`, which continues `record`.
+// Damage to the header alone cannot hide a real record so, for that begins after a whole field.
+bool lies_in_key(BytesView record, BytesView block, std::size_t offset, std::size_t inner) {
+  const std::size_t content = offset + header_bytes;
+  if (inner < content || inner >= claimed_end(block, offset)) return false;
+  return manifest::ends_inside_table(Bytes(record).append(block.substr(content, inner - content)));
+}
+
 // Checks that a power cut can have left the invalid fragment at `at` of the block at `begin`.
+// `record` has the earlier fragments of its record.
 Result<void> check_torn(const FileSystem& files, const std::string& name, std::uint64_t begin,
-                        std::size_t at) {
+                        std::size_t at, BytesView record) {
   Result<Bytes> block = files.read(name, begin, block_bytes);
   if (!block) return block.error();
   const Error rot = rotten_manifest(files.path_of(name), begin + at);
   const bool ends_early = block->size() < block_bytes && claimed_end(*block, at) > block->size();
   if (!ends_early && !has_hole(*block, at)) return rot;
-  for (; block && !block->empty(); block = files.read(name, begin += block_bytes, block_bytes)) {
-    for (; at < block->size(); ++at) {
-      const std::optional<Fragment> fragment = fragment_at(*block, at);
-      if (fragment && fragment->begins_record()) return rot;
+  for (bool is_first = true; block && !block->empty(); is_first = false) {
+    for (std::size_t later = is_first ? at : 0; later < block->size(); ++later) {
+      const std::optional<Fragment> fragment = fragment_at(*block, later);
+      if (!fragment || !fragment->begins_record()) continue;
+      if (!is_first || !lies_in_key(record, *block, at, later)) return rot;
     }
-    at = 0;
+    block = files.read(name, begin += block_bytes, block_bytes);
   }
   return block ? Result<void>() : block.error();
 }
@@ -308,6 +322,17 @@ Result<std::string> current_manifest(const FileSystem& files,
   const Result<Bytes> line = files.read("CURRENT", 0, name_bytes_max);
   if (!line) return line.error();
   return line->substr(0, line->find('\n'));
+}
+
+// Whether no batch of this write-ahead log was acknowledged, so that it has at most one. The synced
+// ends are durable before the first batch of a file is acknowledged. A release that does not record
+// them has begun another manifest.
+bool is_unacknowledged(const FileSystem& files, const std::string& wal) {
+  const Result<SyncedEnds> ends = read_synced_ends(files);
+  const Result<std::vector<std::string>> names = files.list();
+  const Result<std::string> manifest = names ? current_manifest(files, *names) : names.error();
+  return ends && manifest && manifest_number(*manifest) == ends->manifest.file &&
+         wal_number(wal) > ends->wal.file;
 }
 
 // What was recorded may be old: an earlier release does not record, and a power cut may take the
@@ -352,7 +377,10 @@ Result<std::optional<TornBatch>> find_torn_batch(const std::string& folder) {
     const std::optional<Damage> damage = find_damage(*wal);
     if (!damage) continue;
     const std::string path = (*files)->path_of(name);
-    if (a_record_begins_behind(*wal, damage->offset)) return rotten(path, damage->offset);
+    const bool is_alone = damage->record == 0 && is_unacknowledged(**files, name);
+    if (!is_alone && a_record_begins_behind(*wal, damage->offset)) {
+      return rotten(path, damage->offset);
+    }
     // RocksDB handles a file that ends too early: the last one has a torn end, and the lengths of
     // the others are recorded elsewhere. A batch that found no space may leave its first half at
     // the end of a file that is no longer needed.
@@ -405,7 +433,8 @@ Result<std::optional<std::uint64_t>> visit_records(
     for (std::size_t at = 0; at < block->size() && block_bytes - at >= header_bytes;) {
       const std::optional<Fragment> fragment = fragment_at(*block, at);
       if (!fragment) {
-        if (const auto torn = check_torn(files, name, begin, at); !torn) return torn.error();
+        const Result<void> torn = check_torn(files, name, begin, at, record);
+        if (!torn) return torn.error();
         return std::optional(unfinished.value_or(begin + at));
       }
       if (fragment->begins_record() == unfinished.has_value()) {

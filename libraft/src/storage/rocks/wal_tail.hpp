@@ -42,8 +42,8 @@ Result<void> mend_wal(const std::string& folder, const util::Log& log);
 Result<std::optional<std::string>> check_manifests(const std::string& folder);
 
 /// Visits the whole records of a manifest, and returns where its torn end begins, if it has one: a
-/// record that was cut short or has a sector of zeros, and that no valid record follows. Errors:
-/// corrupt for all other damage; storage_failed.
+/// record that was cut short or has a sector of zeros, and that no valid record follows, except in
+/// its own keys. Errors: corrupt for all other damage; storage_failed.
 Result<std::optional<std::uint64_t>> visit_records(
     const FileSystem& files, const std::string& name,
     const std::function<void(BytesView record)>& visit);
