@@ -84,6 +84,10 @@ if(NOT LIBRAFT_SANITIZE)
   raft_test(storage_thread_limit_test
     SOURCES thread_limit_test.cpp
     USES raft_rocks raft_storage raft_protocol raft_util ${CMAKE_DL_LIBS})
+  # Apart, because it defines statvfs() and fallocate().
+  raft_test(storage_reclaim_test
+    SOURCES space_reclaimer_test.cpp
+    USES raft_rocks raft_storage raft_protocol raft_util libraft::rocksdb)
   raft_register(rocksdb_versions
     COMMAND ${CMAKE_COMMAND} -DCXX=${CMAKE_CXX_COMPILER}
             -P ${CMAKE_CURRENT_SOURCE_DIR}/rocksdb_versions.cmake)

@@ -161,12 +161,12 @@ class DiskMap final : public DurableMap {
       written = database_->write(*batch.GetWriteBatch());
       readers_gaps_.end_write(*batch.GetWriteBatch(), written.has_value());
     }
-    reclaimer_.committed(written ? std::exchange(erased_, 0) : 0);
     if (!written) {
       batch.RollbackToSavePoint().PermitUncheckedError();
       return written;
     }
     batch.Clear();
+    database_->note_erased(std::exchange(erased_, 0));
     applied_ = applied.value;
     return {};
   }
@@ -433,9 +433,9 @@ class DiskMap final : public DurableMap {
   Bytes key_;                     // A buffer for a key with its generation.
   rocksdb::PinnableSlice found_;  // What find() has returned last.
   std::uint64_t erased_ = 0;      // Since the last commit.
-  storage::SpaceReclaimer reclaimer_{*database_};
 
   std::atomic<std::uint64_t> applied_;
+  storage::SpaceReclaimer reclaimer_{*database_};
 };
 
 Result<std::unique_ptr<DurableMap>> make_disk_map(const std::shared_ptr<MapDatabase>& database,

@@ -533,16 +533,21 @@ Result<void> MapDatabase::check_space() const {
   return Error{Errc::storage_full, path_ + ": the rest of the disk is the log's"};
 }
 
-bool MapDatabase::is_short_of_space() const {
+std::optional<MapDatabase::Usage> MapDatabase::usage() const {
   const std::shared_lock hold(gate_, std::try_to_lock);
-  return hold && free_bytes(folder_.pinned()) < low_space_bytes;
+  if (!hold || !db_) return std::nullopt;
+  Usage usage{.free_bytes = free_bytes(folder_.pinned()),
+              .table_bytes = table_bytes(*db_),
+              .written_bytes = written_bytes_,
+              .erased_keys = erased_keys_,
+              .failed_compactions = failed_compactions_};
+  db_->GetIntProperty(rocksdb::DB::Properties::kEstimateNumKeys, &usage.keys);
+  return usage;
 }
 
-std::uint64_t MapDatabase::estimated_keys() const {
+bool MapDatabase::is_at_quota() const {
   const std::shared_lock hold(gate_, std::try_to_lock);
-  std::uint64_t keys = 0;
-  if (hold && db_) db_->GetIntProperty(rocksdb::DB::Properties::kEstimateNumKeys, &keys);
-  return keys;
+  return hold && refuses_to_allocate(folder_.pinned(), low_space_bytes / 2);
 }
 
 rocksdb::Status MapDatabase::drop_files(BytesView prefix) {
@@ -573,6 +578,7 @@ Result<void> MapDatabase::write(rocksdb::WriteBatch& batch) const {
   if (auto checked = folder_.check_path(); !checked) return checked;
   rocksdb::WriteOptions options;
   options.disableWAL = true;
+  written_bytes_ += batch.GetDataSize();
   return result_of(db_->Write(options, &batch));
 }
 
@@ -633,12 +639,18 @@ void MapDatabase::compact() {
   rocksdb::CompactRangeOptions options;
   options.exclusive_manual_compaction = false;
   options.allow_write_stall = true;  // Else it would wait where closing cannot interrupt it.
+  erased_keys_ = 0;
+  ++failed_compactions_;
   // Corruption becomes damage(). After other failures the files stay as they are.
   // An automatic compaction may have taken a step's room, so go on while the attempts free space.
   for (std::uint64_t before = UINT64_MAX; !is_closing_ && table_bytes(*db_) < before;) {
     before = table_bytes(*db_);
     split_tables_if_short();
-    if (!flush_beside_writer() || result_of(db_->CompactRange(options, {}, {}))) break;
+    if (!flush_beside_writer()) break;
+    if (result_of(db_->CompactRange(options, {}, {}))) {
+      failed_compactions_ = 0;
+      break;
+    }
   }
   set_step(usual_step);
 }

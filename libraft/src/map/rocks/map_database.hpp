@@ -42,6 +42,15 @@ class TableSplitter;
 /// Used from any thread.
 class MapDatabase {
  public:
+  struct Usage {
+    std::uint64_t free_bytes = 0;  ///< Most quotas do not show in it.
+    std::uint64_t table_bytes = 0;
+    std::uint64_t keys = 0;           ///< An estimate.
+    std::uint64_t written_bytes = 0;  ///< Of all batches so far.
+    std::uint64_t erased_keys = 0;    ///< Since the last requested compaction began.
+    int failed_compactions = 0;       ///< Requested ones, in a row.
+  };
+
   /// If the manifest's end looks torn, the database is read-only until begin_writing(). Errors as
   /// open_disk_map().
   static Result<std::shared_ptr<MapDatabase>> open(
@@ -84,9 +93,12 @@ class MapDatabase {
 
   /// storage_full: a restore would soon take the last space, which is the log's.
   Result<void> check_space() const;
-  /// As the replica judges a disk. These two report nothing while start_anew() runs.
-  bool is_short_of_space() const;
-  std::uint64_t estimated_keys() const;
+  /// Absent while start_anew() runs.
+  std::optional<Usage> usage() const;
+  /// Tries to allocate as much as a replica at a quota needs to accept writes again.
+  bool is_at_quota() const;
+  /// Follows the write that has erased the keys.
+  void note_erased(std::uint64_t keys) { erased_keys_ += keys; }
   /// Deletes the files that hold nothing but keys with this prefix; other such keys stay. Does
   /// nothing while there are snapshots, which might show the keys.
   rocksdb::Status drop_files(BytesView prefix);
@@ -104,6 +116,7 @@ class MapDatabase {
   /// False: it cannot begin now.
   bool request_compaction() RAFT_EXCLUDES(mutex_);
   bool is_compacting() const RAFT_EXCLUDES(mutex_);
+  CompactionPool& pool() const { return *pool_; }
 
  private:
   MapDatabase(OpenFolder parent, OpenFolder folder, DiskMapOptions options,
@@ -143,6 +156,9 @@ class MapDatabase {
   bool is_compaction_wanted_ RAFT_GUARDED_BY(mutex_) = false;
   bool is_compacting_ RAFT_GUARDED_BY(mutex_) = false;
   std::atomic<bool> is_closing_{false};
+  std::atomic<std::uint64_t> erased_keys_{1};  // An earlier process may have erased some.
+  std::atomic<int> failed_compactions_{0};
+  mutable std::atomic<std::uint64_t> written_bytes_{0};
   std::thread compactor_;  // Replaced under the mutex, and only while it is not compacting.
 };
 

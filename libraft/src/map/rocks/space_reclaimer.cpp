@@ -1,57 +1,64 @@
 #include "map/rocks/space_reclaimer.hpp"
 
-#include <system_error>
+#include <algorithm>
+#include <utility>
 
-#include "map/rocks/map_database.hpp"
+#include "storage/disk_space.hpp"
 
 namespace raft::storage {
 
-SpaceReclaimer::SpaceReclaimer(MapDatabase& database) : database_(database) { committed(0); }
-
-SpaceReclaimer::~SpaceReclaimer() {
-  {
-    const util::MutexLock lock(mutex_);
-    is_closing_ = true;
-  }
-  closing_.notify();
-  if (thread_.joinable()) thread_.join();
+SpaceReclaimer::SpaceReclaimer(MapDatabase& database) : database_(database) {
+  database_.pool().add_chore(this, [this] { return look(); });
 }
 
-void SpaceReclaimer::committed(std::uint64_t erased_keys) {
-  erased_ += erased_keys;
-  if (erased_ == 0 || is_running_ || !database_.is_short_of_space()) return;
-  if (thread_.joinable()) thread_.join();
-  is_running_ = true;
-  try {
-    thread_ = std::thread([this] { run(); });
-  } catch (const std::system_error&) {
-    is_running_ = false;  // The next commit tries again.
+SpaceReclaimer::~SpaceReclaimer() { database_.pool().remove_chore(this); }
+
+bool SpaceReclaimer::look() {
+  if (database_.is_compacting()) return begun_.has_value();
+  if (begun_) {
+    ended_ = Clock::now();
+    took_ = ended_ - *std::exchange(begun_, std::nullopt);
+    return false;
   }
+  const std::optional<MapDatabase::Usage> usage = database_.usage();
+  if (!usage) return false;
+  if (usage->free_bytes >= low_space_bytes && !is_at_quota(*usage)) {
+    compactions_ = 0;
+    return false;
+  }
+  if (!is_due(*usage) || !database_.request_compaction()) return false;
+  ++compactions_;
+  begun_ = Clock::now();
+  return true;
 }
 
-// A compaction rewrites the live keys too. So the next one waits until a quarter of the keys are
-// erased, or for ten times as long as the last one took.
-void SpaceReclaimer::run() {
-  constexpr auto look_every = std::chrono::seconds(1);
-  Clock::time_point due = Clock::now();
-  while (pause(look_every) && database_.is_short_of_space()) {
-    const std::uint64_t erased = erased_;
-    if (erased == 0 || (Clock::now() < due && 3 * erased < database_.estimated_keys())) continue;
-    const Clock::time_point begun = Clock::now();
-    if (!database_.request_compaction()) continue;
-    erased_ -= erased;
-    while (database_.is_compacting() && pause(std::chrono::milliseconds(50))) {
-    }
-    due = Clock::now() + 10 * (Clock::now() - begun);
+// Only an allocation shows a quota, and it briefly takes the room that a write may need. So the map
+// probes only while it is nearly idle, and once for each size of its tables.
+bool SpaceReclaimer::is_at_quota(const MapDatabase::Usage& usage) {
+  constexpr std::uint64_t idle_bytes_max = std::uint64_t{64} << 10;
+  constexpr std::uint64_t probe_every_bytes = std::uint64_t{8} << 20;
+  const bool is_idle = usage.written_bytes - written_bytes_ <= idle_bytes_max;
+  written_bytes_ = usage.written_bytes;
+  // On a nearly short disk, the replica could take the probe for a shortage.
+  const bool may_probe = is_idle && usage.free_bytes >= 2 * low_space_bytes;
+  const auto [smaller, larger] = std::minmax(usage.table_bytes, probed_bytes_);
+  if (may_probe && usage.erased_keys > 0 && larger - smaller >= probe_every_bytes) {
+    probed_bytes_ = usage.table_bytes;
+    was_refused_ = database_.is_at_quota();
   }
-  is_running_ = false;
+  return was_refused_ && is_idle;
 }
 
-bool SpaceReclaimer::pause(Clock::duration duration) {
-  const Clock::time_point until = Clock::now() + duration;
-  const util::MutexLock lock(mutex_);
-  while (!is_closing_ && Clock::now() < until) closing_.wait_until(mutex_, until);
-  return !is_closing_;
+// A compaction rewrites live keys too. So the pauses grow while a shortage lasts, unless a quarter
+// of the keys are erased.
+bool SpaceReclaimer::is_due(const MapDatabase::Usage& usage) const {
+  const Clock::duration rested = Clock::now() - ended_;
+  if (usage.erased_keys > 0) {
+    return 3 * usage.erased_keys >= usage.keys || rested >= std::min(compactions_ - 1, 10) * took_;
+  }
+  const Clock::duration unit = std::max<Clock::duration>(took_, std::chrono::seconds(1));
+  return usage.failed_compactions > 0 &&
+         rested >= (1 << std::min(usage.failed_compactions, 8)) * unit;
 }
 
 }  // namespace raft::storage

@@ -2,43 +2,40 @@
 // such a disk, so RocksDB itself would never flush or merge them.
 #pragma once
 
-#include <atomic>
 #include <chrono>
 #include <cstdint>
-#include <thread>
+#include <optional>
 
-#include "util/mutex.hpp"
+#include "map/rocks/map_database.hpp"
 
 namespace raft::storage {
 
-class MapDatabase;
-
-/// Has a thread only while the disk is short. Its calls are for the map's writer.
+/// Runs as a chore of the maps' pool. So it needs no thread, and only one map compacts at a time.
 class SpaceReclaimer {
  public:
-  /// An earlier process may have erased keys, so this already compacts if the disk is short.
   explicit SpaceReclaimer(MapDatabase& database);
   ~SpaceReclaimer();
   SpaceReclaimer(const SpaceReclaimer&) = delete;
   SpaceReclaimer& operator=(const SpaceReclaimer&) = delete;
 
-  /// Follows each commit, also one that has failed.
-  void committed(std::uint64_t erased_keys);
-
  private:
   using Clock = std::chrono::steady_clock;
 
-  void run();
-  /// False: the map closes.
-  bool pause(Clock::duration duration) RAFT_EXCLUDES(mutex_);
+  /// Returns whether its compaction is running.
+  bool look();
+  bool is_at_quota(const MapDatabase::Usage& usage);
+  bool is_due(const MapDatabase::Usage& usage) const;
 
   MapDatabase& database_;
-  std::atomic<std::uint64_t> erased_{1};  // Since the last compaction began.
-  std::atomic<bool> is_running_{false};
-  util::Mutex mutex_;
-  util::Condition closing_;
-  bool is_closing_ RAFT_GUARDED_BY(mutex_) = false;
-  std::thread thread_;
+
+  int compactions_ = 0;                     // In the present shortage.
+  std::optional<Clock::time_point> begun_;  // Set while one of them is running.
+  Clock::time_point ended_;
+  Clock::duration took_{};
+
+  std::uint64_t written_bytes_ = 0;  // At the previous look.
+  std::uint64_t probed_bytes_ = 0;   // The size of the tables at the last probe of the quota.
+  bool was_refused_ = false;         // The result of that probe.
 };
 
 }  // namespace raft::storage

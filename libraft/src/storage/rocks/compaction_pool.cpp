@@ -50,6 +50,34 @@ void CompactionPool::run_queued(const void* env) {
   for (const Job& job : take_all(&Job::env, env)) job.run(job.argument);
 }
 
+void CompactionPool::add_chore(const void* owner, std::function<bool()> chore) {
+  {
+    const util::MutexLock lock(chores_mutex_);
+    chores_.emplace_back(owner, std::move(chore));
+  }
+  schedule_chores(std::chrono::seconds(1));
+}
+
+void CompactionPool::remove_chore(const void* owner) {
+  const util::MutexLock lock(chores_mutex_);
+  chores_.remove_if([owner](const auto& chore) { return chore.first == owner; });
+}
+
+void CompactionPool::run_chores() {
+  const util::MutexLock lock(chores_mutex_);
+  for (std::size_t left = chores_.size(); left > 0; --left) {
+    if (chores_.front().second()) return schedule_chores(std::chrono::milliseconds(50));
+    chores_.splice(chores_.end(), chores_, chores_.begin());
+  }
+  schedule_chores(std::chrono::seconds(1));
+}
+
+void CompactionPool::schedule_chores(Clock::duration pause) {
+  const util::MutexLock lock(mutex_);
+  if (!chores_due_) chores_due_ = Clock::now() + pause;
+  work_.notify();
+}
+
 std::list<CompactionPool::Job> CompactionPool::take_all(const void* Job::*field,
                                                         const void* value) {
   std::list<Job> taken;
@@ -63,7 +91,15 @@ std::list<CompactionPool::Job> CompactionPool::take_all(const void* Job::*field,
 
 std::optional<CompactionPool::Job> CompactionPool::await_job() {
   const util::MutexLock lock(mutex_);
-  while (queue_.empty() && !is_stopping_) work_.wait(mutex_);
+  while (!is_stopping_) {
+    if (chores_due_ && Clock::now() >= *chores_due_) {
+      chores_due_.reset();
+      const auto run = [](void* pool) { static_cast<CompactionPool*>(pool)->run_chores(); };
+      return Job{.run = run, .argument = this};
+    }
+    if (!queue_.empty()) break;
+    chores_due_ ? work_.wait_until(mutex_, *chores_due_) : work_.wait(mutex_);
+  }
   if (queue_.empty()) return std::nullopt;
   const Job job = queue_.front();
   queue_.pop_front();

@@ -1,10 +1,13 @@
 // The threads that run RocksDB's compactions.
 #pragma once
 
+#include <chrono>
+#include <functional>
 #include <list>
 #include <memory>
 #include <optional>
 #include <thread>
+#include <utility>
 #include <vector>
 
 #include "util/mutex.hpp"
@@ -43,7 +46,17 @@ class CompactionPool {
   /// Runs the queued jobs of this environment on the caller's thread.
   void run_queued(const void* env) RAFT_EXCLUDES(mutex_);
 
+  /// The pool calls each chore about once a second, between two jobs. A chore that returns true
+  /// keeps the turn: it is soon called again, and no other one before it has returned false.
+  void add_chore(const void* owner, std::function<bool()> chore) RAFT_EXCLUDES(mutex_);
+  /// Waits for a running call.
+  void remove_chore(const void* owner) RAFT_EXCLUDES(chores_mutex_);
+
  private:
+  using Clock = std::chrono::steady_clock;
+
+  void run_chores() RAFT_EXCLUDES(mutex_, chores_mutex_);
+  void schedule_chores(Clock::duration pause) RAFT_EXCLUDES(mutex_);
   std::list<Job> take_all(const void* Job::*field, const void* value) RAFT_EXCLUDES(mutex_);
   std::optional<Job> await_job() RAFT_EXCLUDES(mutex_);
   void stop() RAFT_EXCLUDES(mutex_);
@@ -53,6 +66,10 @@ class CompactionPool {
   util::Condition work_;
   std::list<Job> queue_ RAFT_GUARDED_BY(mutex_);
   bool is_stopping_ RAFT_GUARDED_BY(mutex_) = false;
+  /// Absent before the first chore is added, and while the chores run.
+  std::optional<Clock::time_point> chores_due_ RAFT_GUARDED_BY(mutex_);
+  util::Mutex chores_mutex_;  // Held while a chore runs.
+  std::list<std::pair<const void*, std::function<bool()>>> chores_ RAFT_GUARDED_BY(chores_mutex_);
   std::vector<std::thread> threads_;
 };
 
