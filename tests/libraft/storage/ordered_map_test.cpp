@@ -59,6 +59,14 @@ struct UnderTest {
     }));
     return found;
   }
+  std::vector<Bytes> walked(BytesView prefix) {
+    std::vector<Bytes> found;
+    map->walk({prefix}, [&](BytesView key, BytesView) {
+      found.emplace_back(key);
+      return true;
+    });
+    return found;
+  }
 
   TemporaryFolder folder;
   std::unique_ptr<OrderedMap> map;
@@ -431,6 +439,49 @@ TEST_CASE("walks find all keys that are put where there were none", "[storage][m
       model.erase(key);
     }
     if (random.one_in(2)) under.settle();
+  }
+}
+
+// RocksDB's iterator shows a staged key beyond its bound. Would catch a gap that reaches that key.
+TEST_CASE("a walk over an empty prefix hides no key after it", "[storage][map]") {
+  UnderTest under(GENERATE(false, true));
+  under.put("b", "committed");
+  under.settle();
+  under.put("c", "staged");
+  CHECK(under.walked("a").empty());
+  CHECK(under.walked("b") == std::vector<Bytes>{"b"});
+  CHECK(under.walked("") == std::vector<Bytes>{"b", "c"});
+}
+
+// Would catch gaps that grow without a limit, or lose the range that is in use.
+TEST_CASE("beyond their limit, gaps forget what was used least recently", "[storage][map]") {
+  constexpr int prefixes = 5000;  // With both ends, 10 MB.
+  const auto prefix = [](int number) { return Bytes(1000, 'p') + std::to_string(10'000 + number); };
+  storage::Gaps gaps;
+  gaps.add("a", "c");
+  for (int number = 0; number < prefixes; ++number) {
+    gaps.add(prefix(number) + '/', prefix(number) + '0');
+    REQUIRE(gaps.skip("a") == "c");
+  }
+  int kept = 0;
+  while (gaps.holds(prefix(prefixes - 1 - kept) + "/key")) ++kept;
+  CHECK(kept > 1000);
+  CHECK(kept < 4000);
+  for (int number = 0; number < prefixes - kept; ++number) {
+    REQUIRE(gaps.skip(prefix(number) + '/') == prefix(number) + '/');
+  }
+}
+
+TEST_CASE("walks and scans find the keys that are put into too many gaps", "[storage][map]") {
+  const auto prefix = [](int number) { return Bytes(30'000, 'p') + std::to_string(number) + '/'; };
+  UnderTest under(true);
+  for (const std::size_t keys : {0U, 1U, 2U}) {
+    for (int number = 0; number < 200; ++number) {  // With both ends, 12 MB.
+      REQUIRE(under.walked(prefix(number)).size() == keys);
+      REQUIRE(under.keys({prefix(number)}).size() == keys);
+      under.put(prefix(number) + std::to_string(9 - keys), "");
+    }
+    under.settle();
   }
 }
 
