@@ -121,9 +121,7 @@ std::string upgrade_advice(Handed too_new, const Subject& subject) {
     return step("1") + "  Increase machine_version, in GroupOptions and in the Subject.\n";
   }
   if (too_new == Handed::command) {
-    return step("3") +
-           "  Return a new command's version from known_commands(). Or propose the command with\n"
-           "  execute_at_version(), and return its version from Subject::version_of.\n";
+    return step("3") + "  Return a new command's version from known_commands().\n";
   }
   if (too_new == Handed::snapshot) {
     return step("4") +

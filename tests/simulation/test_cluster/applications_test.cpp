@@ -300,7 +300,7 @@ const std::vector<Case> cases = {
     {"a feed that skips what is compacted", follow_the_changes, "the feed has another count"},
     {"a feed that saves its cursor early", deliver_the_changes, "the feed has lost a command"},
     {"a lease without a margin", hold_a_lease_to_its_end, "two nodes hold the lease"},
-    {"a new command before the upgrade ends", send_a_new_command, "execute_at_version"}};
+    {"a new command before the upgrade ends", send_a_new_command, "known_commands"}};
 
 /// Empty: all seeds pass.
 std::string first_failure(const Case& tried, Version version, std::uint64_t seeds) {

@@ -143,7 +143,7 @@ TEST_CASE("a mistake of the application is not called a rule of libraft", "[test
     if (GENERATE(true, false)) subject.version_of = [](raft::BytesView) { return 2U; };
     TestCluster cluster(subject, 1, {.starts_earlier = true});
     CHECK_THROWS(cluster.node({1}).execute("reset"));
-    CHECK_THROWS_WITH(cluster.finish(), Contains("execute_at_version()") &&
+    CHECK_THROWS_WITH(cluster.finish(), Contains("known_commands()") &&
                                             Contains("reset; the test sent it") &&
                                             !Contains("rule of libraft"));
   }
