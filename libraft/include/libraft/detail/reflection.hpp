@@ -162,6 +162,11 @@ inline constexpr bool is_tuple<std::tuple<T...>> = true;
 template <class First, class Second>
 inline constexpr bool is_tuple<std::pair<First, Second>> = true;
 
+template <class T>
+inline constexpr bool is_duration = false;
+template <class Count, class Period>
+inline constexpr bool is_duration<std::chrono::duration<Count, Period>> = true;
+
 /// The stored name of each container, and of each type that wraps one integer.
 template <class T>
 inline constexpr std::string_view container_name{};
@@ -213,48 +218,38 @@ template <class Changes, class T>
 constexpr Type describe_kind() {
   using Kind = Type::Kind;
   if constexpr (!unit_name<T>.empty()) {
-    return {Kind::integer, unit_name<T>, std::is_same_v<T, LogTime> || requires {T::zero();
+    return {Kind::integer, unit_name<T>, std::is_same_v<T, LogTime> || is_duration<T>};
+  } else if constexpr (std::is_integral_v<T>) {
+    static_assert(!std::is_same_v<T, char> && !std::is_same_v<T, wchar_t> && sizeof(T) <= 8,
+                  "use an integer of at most 64 bits whose sign is the same on all processors");
+    return {Kind::integer, {}, std::is_signed_v<T>};
+  } else if constexpr (std::is_same_v<T, double>) {
+    return {.kind = Kind::floating, .fits_key = false};
+  } else if constexpr (std::is_same_v<T, std::string>) {
+    return {Kind::string};
+  } else if constexpr (container_name<T> == "map") {
+    return describe_container<Changes, T,
+                              std::pair<typename T::key_type, typename T::mapped_type>>();
+  } else if constexpr (!container_name<T>.empty()) {
+    return describe_container<Changes, T, typename T::value_type>();
+  } else if constexpr (is_tuple<T>) {
+    using Indexes = std::make_index_sequence<std::tuple_size_v<T>>;
+    return {.kind = Kind::tuple, .fields = fields_of<Changes, T, Indexes>};
+  } else if constexpr (boost::describe::has_describe_enumerators<T>::value) {
+    return {Kind::enumeration,
+            {},
+            std::is_signed_v<std::underlying_type_t<T>>,
+            fields_of<Changes, T, boost::describe::describe_enumerators<T>>};
+  } else if constexpr (boost::describe::has_describe_members<T>::value) {
+    require_all_members<T>(Members<T>{});
+    return {.kind = Kind::record, .fields = fields_of<Changes, T, Members<T>>};
+  } else {
+    static_assert(sizeof(T) == 0,
+                  "this type cannot be stored: a struct needs BOOST_DESCRIBE_STRUCT, an enum "
+                  "BOOST_DESCRIBE_ENUM, and <libraft/typed/tables.hpp> lists the other types");
+    return {};
   }
-};
-}  // namespace detail
-else if constexpr (std::is_integral_v<T>) {
-  static_assert(!std::is_same_v<T, char> && !std::is_same_v<T, wchar_t> && sizeof(T) <= 8,
-                "use an integer of at most 64 bits whose sign is the same on all processors");
-  return {Kind::integer, {}, std::is_signed_v<T>};
 }
-else if constexpr (std::is_same_v<T, double>) {
-  return {.kind = Kind::floating, .fits_key = false};
-}
-else if constexpr (std::is_same_v<T, std::string>) {
-  return {Kind::string};
-}
-else if constexpr (container_name<T> == "map") {
-  return describe_container<Changes, T, std::pair<typename T::key_type, typename T::mapped_type>>();
-}
-else if constexpr (!container_name<T>.empty()) {
-  return describe_container<Changes, T, typename T::value_type>();
-}
-else if constexpr (is_tuple<T>) {
-  using Indexes = std::make_index_sequence<std::tuple_size_v<T>>;
-  return {.kind = Kind::tuple, .fields = fields_of<Changes, T, Indexes>};
-}
-else if constexpr (boost::describe::has_describe_enumerators<T>::value) {
-  return {Kind::enumeration,
-          {},
-          std::is_signed_v<std::underlying_type_t<T>>,
-          fields_of<Changes, T, boost::describe::describe_enumerators<T>>};
-}
-else if constexpr (boost::describe::has_describe_members<T>::value) {
-  require_all_members<T>(Members<T>{});
-  return {.kind = Kind::record, .fields = fields_of<Changes, T, Members<T>>};
-}
-else {
-  static_assert(sizeof(T) == 0,
-                "this type cannot be stored: a struct needs BOOST_DESCRIBE_STRUCT, an enum "
-                "BOOST_DESCRIBE_ENUM, and <libraft/typed/tables.hpp> lists the other types");
-  return {};
-}
-}  // namespace raft
 
 template <class Changes, class T>
 constexpr Type describe() {

@@ -85,10 +85,8 @@ struct TypedSubject : Subject {
 /// `State`, and not another release.
 template <class State>
 Service<State> service_of(TestCluster& cluster, NodeId id) {
-  return {cluster.node(id),
-          [&cluster, id ]() -> auto& {return cluster.machine<TypedMachine<State>>(id);
-}
-};  // namespace raft::sim
+  using Machine = TypedMachine<State>;
+  return {cluster.node(id), [&cluster, id]() -> Machine& { return cluster.machine<Machine>(id); }};
 }
 
 }  // namespace raft::sim

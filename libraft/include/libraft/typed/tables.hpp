@@ -118,8 +118,8 @@ class [[nodiscard]] Scan {
 /// do: tuples and structs by one field after the other. A key may have any length, but it cannot
 /// contain a double, and its structs cannot gain fields.
 ///
-/// Reads return copies, and see the earlier writes of their command. In a query they throw a
-/// Failure if the disk fails.
+/// Reads return copies, so put() a value after changing it. They see the earlier writes of their
+/// command. In a query they throw a Failure if the disk fails.
 template <class Key, class Value = void>
 class Table : public detail::TableBase {
   using Stored = std::conditional_t<std::is_void_v<Value>, std::tuple<>, Value>;
