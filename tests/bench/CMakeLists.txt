@@ -9,3 +9,7 @@ target_link_libraries(raft-bench PRIVATE libraft::raft Boost::program_options li
 
 add_executable(deleted-groups-bench EXCLUDE_FROM_ALL deleted_groups.cpp)
 target_link_libraries(deleted-groups-bench PRIVATE libraft::raft libraft_flags)
+
+add_executable(typed-bench EXCLUDE_FROM_ALL typed_bench.cpp)
+target_include_directories(typed-bench PRIVATE ${PROJECT_SOURCE_DIR})
+target_link_libraries(typed-bench PRIVATE libraft::raft libraft_flags)
