@@ -1,3 +1,10 @@
+# A sanitizer gets the cases that parse bytes. The others take too long to compile once more.
+if(LIBRAFT_SANITIZE)
+  raft_test(typed_test SOURCES codec_test.cpp format_test.cpp USES libraft::raft)
+  target_include_directories(typed_test PRIVATE ${PROJECT_SOURCE_DIR}/libraft/src)
+  return()
+endif()
+
 raft_test(typed_test
   SOURCES codec_test.cpp format_test.cpp releases_test.cpp service_test.cpp tables_test.cpp
   USES libraft::sim libraft::raft)
