@@ -129,6 +129,7 @@ TEST_CASE_METHOD(Map, "a map frees erased keys at a quota that does not show",
                  "[storage][reclaim]") {
   disk = Disk::at_quota;
   erase(0, key_count);
+  if (GENERATE(false, true)) open();
   await_size(0);
 }
 

@@ -310,6 +310,7 @@ Result<std::shared_ptr<MapDatabase>> MapDatabase::open(
       path, [&] { database.reset(new MapDatabase(*parent, *folder, options, files)); });
   if (done) done = database->open_at_start();
   if (!done) return done.error();
+  if (table_bytes(*database->db_) > 0) database->note_erased(1);  // An earlier process may have.
   return database;
 }
 

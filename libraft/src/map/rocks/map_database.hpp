@@ -156,7 +156,7 @@ class MapDatabase {
   bool is_compaction_wanted_ RAFT_GUARDED_BY(mutex_) = false;
   bool is_compacting_ RAFT_GUARDED_BY(mutex_) = false;
   std::atomic<bool> is_closing_{false};
-  std::atomic<std::uint64_t> erased_keys_{1};  // An earlier process may have erased some.
+  std::atomic<std::uint64_t> erased_keys_{0};
   std::atomic<int> failed_compactions_{0};
   mutable std::atomic<std::uint64_t> written_bytes_{0};
   std::thread compactor_;  // Replaced under the mutex, and only while it is not compacting.

@@ -33,7 +33,7 @@ bool SpaceReclaimer::look() {
 }
 
 // Only an allocation shows a quota, and it briefly takes the room that a write may need. So the map
-// probes only while it is nearly idle, and once for each size of its tables.
+// probes only while it is nearly idle, after erasures, and once for each size of its tables.
 bool SpaceReclaimer::is_at_quota(const MapDatabase::Usage& usage) {
   constexpr std::uint64_t idle_bytes_max = std::uint64_t{64} << 10;
   constexpr std::uint64_t probe_every_bytes = std::uint64_t{8} << 20;
@@ -42,8 +42,9 @@ bool SpaceReclaimer::is_at_quota(const MapDatabase::Usage& usage) {
   // On a nearly short disk, the replica could take the probe for a shortage.
   const bool may_probe = is_idle && usage.free_bytes >= 2 * low_space_bytes;
   const auto [smaller, larger] = std::minmax(usage.table_bytes, probed_bytes_);
-  if (may_probe && usage.erased_keys > 0 && larger - smaller >= probe_every_bytes) {
+  if (may_probe && usage.erased_keys != probed_erased_ && larger - smaller >= probe_every_bytes) {
     probed_bytes_ = usage.table_bytes;
+    probed_erased_ = usage.erased_keys;
     was_refused_ = database_.is_at_quota();
   }
   return was_refused_ && is_idle;

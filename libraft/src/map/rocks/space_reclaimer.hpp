@@ -34,8 +34,10 @@ class SpaceReclaimer {
   Clock::duration took_{};
 
   std::uint64_t written_bytes_ = 0;  // At the previous look.
-  std::uint64_t probed_bytes_ = 0;   // The size of the tables at the last probe of the quota.
-  bool was_refused_ = false;         // The result of that probe.
+  // The last probe for a quota.
+  std::uint64_t probed_bytes_ = 0;
+  std::uint64_t probed_erased_ = 0;
+  bool was_refused_ = false;
 };
 
 }  // namespace raft::storage
