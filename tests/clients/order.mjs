@@ -175,12 +175,13 @@ test("the writes of a busy key take two requests", async (context) => {
   assert.equal(requests.length, 2);
 });
 
-test("a touch that removes a pin is neither replaced nor overtaken", async () => {
+test("a touch that removes a pin is neither replaced nor overtaken", async (context) => {
   const [key, pinned, unpinned] = ["order/pin", { ttl: 60, pin: true }, { ttl: 60, pin: false }];
   await Promise.all([cache.set(key, 1, pinned), cache.touch(key, unpinned), cache.touch(key, 90)]);
   assert.equal((await cache.entry(key)).pin, undefined);
-  await Promise.all([cache.incr(key), cache.touch(key, unpinned), cache.incr(key, pinned)]);
-  assert.equal((await cache.entry(key)).pin, true);
+  const { cache: own, requests } = await proxy(context);
+  await Promise.all([own.incr(key), own.touch(key, unpinned), own.incr(key, pinned)]);
+  assert.deepEqual(requests.map(({ url }) => url.match(/op=(\w+)/)[1]), ["incr", "touch", "incr"]);
 });
 
 test("increments and touches do not wait for each other one by one", async (context) => {

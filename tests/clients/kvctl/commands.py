@@ -137,7 +137,7 @@ def writes_take_conditions_and_lifetimes(kvctl: Kvctl, cluster: Cluster) -> None
     same(first, {"index": index, "created": True})
     (entry,) = kvctl.json("get lock")
     expect(0 < entry.pop("ttl", 0) <= 3600, "get shows no time to live")
-    same(entry, {"key": "lock", "value": "ann", "index": index})
+    same(entry, {"key": "lock", "value": "ann", "index": index, "pin": True})
     expect(0 < ttl(kvctl, cluster, "lock") <= 3600, "put sets no time to live")
     same(kvctl.json("touch lock 2d"), [{"touched": 1}])
     expect(ttl(kvctl, cluster, "lock") > 86400, "touch sets no time to live")
