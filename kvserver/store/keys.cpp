@@ -32,7 +32,8 @@ void Keys::write(BytesView key, const Found& old, const ItemView& item) {
 }
 
 void Keys::touch(BytesView key, const ItemView& old, const ItemView& item) {
-  const bool is_same = item.expires == old.expires && item.is_pinned == old.is_pinned;
+  const bool is_same =
+      item.expires == old.expires && item.is_pinned == old.is_pinned && item.is_lock == old.is_lock;
   if (!is_same || (old.is_packed() && order_.is_kept())) {
     store(key, old, item);
   } else if (unpinned_deadline(old) != LogTime{}) {

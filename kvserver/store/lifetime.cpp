@@ -16,35 +16,57 @@ bool keeps_deadline(const Operation& operation, const Found& old) {
   return old && (operation.keeps_ttl || operation.kind == Kind::increment);
 }
 
-// Markers of deduplication look the same, so they may take only a quarter of the cache.
-bool is_small_lock(const Operation& operation, const State& state, const Rules& rules) {
-  return operation.condition == Condition(Unchanged{}) && operation.ttl.count() != 0 &&
-         operation.ttl <= rules.lock_ttl && operation.value.size() <= lock_value_bytes_max &&
-         (state.limit == 0 || state.pins.bytes < state.limit / 4);
+// Whether the value and the time to live that the operation gives, if any, are those of a lock.
+bool suits_lock(const Operation& operation, const Found& old, const Rules& rules) {
+  const bool is_short = operation.ttl.count() != 0 && operation.ttl <= rules.lock_ttl;
+  return operation.value.size() <= lock_value_bytes_max &&
+         (is_short || keeps_deadline(operation, old));
 }
 
-// Whether the key is pinned after a put, an increment or a touch.
-bool pins(const Operation& operation, const Found& old, const State& state, const Rules& rules) {
+// Markers of deduplication look like locks. They may take only a quarter of the room that permanent
+// keys leave.
+bool has_room_for_lock(const State& state) {
+  const std::uint64_t room = state.limit - std::min(state.limit, state.pins.permanent_bytes);
+  return state.limit == 0 || state.pins.bytes < room / 4;
+}
+
+enum class Pinned : std::uint8_t { no, as_lock, yes };
+
+// After a put, an increment or a touch.
+Pinned pinned(const Operation& operation, const Found& old, const State& state,
+              const Rules& rules) {
   const bool is_touch = operation.kind == Kind::touch;
-  if (!rules.has_pins || (is_touch && operation.pin == Pin::no && rules.touch_unpins)) return false;
+  const bool unpins = is_touch && operation.pin == Pin::no && rules.touch_unpins;
+  if (!rules.has_pins || unpins) return Pinned::no;
+  if (operation.pin == Pin::yes) return Pinned::yes;
   const bool is_replaced = operation.kind == Kind::put && !operation.keeps_ttl;
-  if (operation.pin == Pin::yes || (old && old->is_pinned && !is_replaced)) return true;
-  if (operation.pin == Pin::no || keeps_deadline(operation, old)) return false;
-  if (std::holds_alternative<Claimed>(operation.condition)) return false;
+  if (old && old->is_pinned && !is_replaced) {
+    if (!old->is_lock) return Pinned::yes;
+    return suits_lock(operation, old, rules) ? Pinned::as_lock : Pinned::no;
+  }
+  if (operation.pin == Pin::no || keeps_deadline(operation, old) ||
+      std::holds_alternative<Claimed>(operation.condition)) {
+    return Pinned::no;
+  }
   // The key may be a lock of version 4, whose holder knows nothing of pins.
   const bool renews_protected = is_touch && old && old->is_evictable() &&
                                 nanoseconds(old->expires) <= state.pins.protected_until;
   const bool is_like_lock =
       operation.kind == Kind::increment || !std::holds_alternative<Always>(operation.condition);
-  return renews_protected || is_small_lock(operation, state, rules) ||
-         (is_short_ttl(operation.ttl) && (is_like_lock || operation.pin == Pin::if_short));
+  if (renews_protected ||
+      (is_short_ttl(operation.ttl) && (is_like_lock || operation.pin == Pin::if_short))) {
+    return Pinned::yes;
+  }
+  const bool is_lock = operation.condition == Condition(Unchanged{}) &&
+                       suits_lock(operation, old, rules) && has_room_for_lock(state);
+  return is_lock ? Pinned::as_lock : Pinned::no;
 }
 
 // Of a put, an increment or a touch that leaves the key a value of `value_bytes`.
 std::int64_t growth_to(std::size_t value_bytes, const Operation& operation, const Found& old,
                        const State& state) {
   const Rules rules = rules_of(state.version);
-  const bool is_pinned = pins(operation, old, state, rules);
+  const bool is_pinned = pinned(operation, old, state, rules) != Pinned::no;
   const bool had_ttl = old && old->expires != LogTime{};
   const bool is_released = old && !had_ttl && operation.ttl >= rules.releasing_ttl && !is_pinned;
   const bool has_ttl = operation.keeps_ttl ? had_ttl : operation.ttl.count() != 0 && !is_released;
@@ -73,7 +95,9 @@ ItemView with_lifetime(const Operation& operation, const Found& old, const State
   if (!keeps_deadline(operation, old)) {
     item.expires = operation.ttl.count() == 0 ? LogTime{} : later(state.time, operation.ttl);
   }
-  item.is_pinned = pins(operation, old, state, rules);
+  const Pinned pin = pinned(operation, old, state, rules);
+  item.is_pinned = pin != Pinned::no;
+  item.is_lock = pin == Pinned::as_lock;
   return item;
 }
 

@@ -2,7 +2,8 @@
 //           | "p" deadline:u64 key -> "" | "c" -> "d" key                     (from version 5 on)
 // item     := create_index:u64 change_index:u64 version:u64 expires:u64 segment:u64? value
 //                                              (the top bit of expires: the key is pinned;
-//                                               that of version, from version 6 on: it is packed)
+//                                               that of version, from version 6 on: it is packed;
+//                                               the next one: it is pinned only as a lock)
 // state    := format:u8=1 number:u64{10} | format:u8=2 number:u64{18} founded_at:u64?
 //           | format:u8=3..4 number:u64{20} founded_at:u64?
 //           | format:u8=5 number:u64{26} founded_at:u64?
@@ -34,6 +35,7 @@ using raft::util::Writer;
 
 constexpr std::uint64_t pinned_item_bit = std::uint64_t{1} << 63;
 constexpr std::uint64_t packed_item_bit = std::uint64_t{1} << 63;
+constexpr std::uint64_t lock_item_bit = std::uint64_t{1} << 62;
 constexpr std::size_t item_header_bytes = 4 * sizeof(std::uint64_t);
 
 // In the order of the format. `AnyState` is State or const State.
@@ -86,7 +88,8 @@ Bytes encode(const ItemView& item) {
   Writer out(bytes);
   out.u64(item.create_index.value);
   out.u64(item.change_index.value);
-  out.u64(item.version | (item.is_packed() ? packed_item_bit : 0));
+  out.u64(item.version | (item.is_packed() ? packed_item_bit : 0) |
+          (item.is_lock ? lock_item_bit : 0));
   out.u64(nanoseconds(item.expires) | (item.is_pinned ? pinned_item_bit : 0));
   if (item.is_packed()) out.u64(item.segment);
   bytes.append(item.value);
@@ -99,7 +102,8 @@ ItemView read_item(BytesView bytes) {
   item.create_index = {in.u64()};
   item.change_index = {in.u64()};
   const std::uint64_t version = in.u64();
-  item.version = version & ~packed_item_bit;
+  item.version = version & ~(packed_item_bit | lock_item_bit);
+  item.is_lock = (version & lock_item_bit) != 0;
   const std::uint64_t expires = in.u64();
   item.expires = time_of(expires & ~pinned_item_bit);
   item.is_pinned = (expires & pinned_item_bit) != 0;

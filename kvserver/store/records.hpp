@@ -43,6 +43,7 @@ struct BasicItem {
   std::uint64_t version = 0;  ///< How many writes since the key appeared; 1 for the first.
   LogTime expires{};          ///< 0: never.
   bool is_pinned = false;     ///< It expires, but is never evicted.
+  bool is_lock = false;       ///< It is pinned only as a small lock, and while it looks like one.
   std::uint64_t segment = 0;  ///< Leads to the segment that lists a packed key. 0: it is loose.
   bool operator==(const BasicItem&) const = default;
 
@@ -54,8 +55,8 @@ using ItemView = BasicItem<BytesView>;
 
 /// For readers, who need no segment.
 inline Item copy(const ItemView& item) {
-  return {Bytes(item.value), item.create_index, item.change_index,
-          item.version,      item.expires,      item.is_pinned};
+  return {Bytes(item.value), item.create_index, item.change_index, item.version,
+          item.expires,      item.is_pinned,    item.is_lock};
 }
 
 Bytes encode(const ItemView& item);

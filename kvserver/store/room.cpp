@@ -168,10 +168,9 @@ void Room::expire_loose(BytesView prefix, std::uint64_t& next_deadline) {
   }
 }
 
-// While due keys are left, a full store stays full, or each of them would let further writes in. A
-// debt is left only if the search for them has ended early, and it must be paid all the same.
+// While due keys are left, a full store stays full, or each of them would let further writes in.
 bool Room::waits_for_expiry() const {
-  return is_above_limit() && state_.first_deadline() <= state_.time && bytes_owed_ == 0;
+  return is_above_limit() && state_.first_deadline() <= state_.time;
 }
 
 // Above the limit, removes keys in the eviction order.
@@ -200,7 +199,7 @@ bool Room::evict_from(EvictionOrder::Candidates& candidates) {
     if (candidate->packed_value_bytes) {
       const Segments::Use victim{candidate->key, *candidate->packed_value_bytes};
       may_remove(victim.cost());
-      keys_.remove(victim, state_.is_over(candidate->expires) ? Event::expire : Event::evict);
+      keys_.remove(victim, Event::evict);
       order_.note_evicted(*candidate);
       continue;
     }

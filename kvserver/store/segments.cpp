@@ -3,8 +3,8 @@
 //
 // use := key_length:u8 value_length:u16 expires:u64 key used:varint
 //
-// The top bit of `segment` is its queue, and the rest its number there. No key of a segment expires
-// before its `deadline`, which stays when that key leaves. `used` is the index of an entry, in
+// The top bit of `segment` is its queue, and the rest its number there. `deadline` is the
+// earliest of its keys' deadlines. `used` is the index of an entry, in
 // groups of seven bits from the lowest on; the top bit of a byte says that another one follows.
 //
 // Numbers are big-endian in the records' keys, and little-endian in their values.
@@ -29,7 +29,6 @@ constexpr std::size_t segment_header_bytes = 8;
 constexpr std::size_t full_bytes = 600;  // With a usual key more, it fits an allocation of 640.
 constexpr std::size_t thin_bytes = full_bytes / 4;
 constexpr std::size_t joined_bytes_max = 2 * full_bytes;
-constexpr std::size_t fruitless_visits_max = 64;  // Of one expire().
 constexpr std::size_t deadlines_read_ahead = 8;
 
 std::uint64_t segment_of(Queue queue, std::uint64_t number) {
@@ -101,7 +100,7 @@ void Segments::append(std::uint64_t segment, const Use& use) {
   append_use(use, slot.bytes);
   slot.is_changed = true;
   count(slot, use, true);
-  set_deadline(slot, std::min(deadline_in(slot.bytes), nanoseconds(use.expires)));
+  state_.segments.next_deadline = std::min(state_.segments.next_deadline, nanoseconds(use.expires));
 }
 
 // Here and below, a segment is missing only if the map has failed, which the commit reports.
@@ -145,7 +144,8 @@ Segments::Open* Segments::open_head(Queue queue) {
   return head;
 }
 
-void Segments::count(const Open& slot, const Use& use, bool is_added) {
+void Segments::count(Open& slot, const Use& use, bool is_added) {
+  if (nanoseconds(use.expires) <= deadline_in(slot.bytes)) slot.has_other_deadline = true;
   const auto change = [is_added](std::uint64_t& sum, std::uint64_t by) {
     sum = is_added ? sum + by : sum - by;
   };
@@ -165,22 +165,18 @@ void Segments::settle(Open& slot) {
   Open* const found = open_from(slot.segment + 1);
   Open& next = found != nullptr ? *found : open_or_create(tail);
   if (next.bytes.size() + slot.bytes.size() > joined_bytes_max) return;
-  std::uint64_t deadline = deadline_in(next.bytes);
-  for_each_use(slot.bytes, [&deadline](const Use& use) {
-    deadline = std::min(deadline, nanoseconds(use.expires));
-    return true;
-  });
   next.bytes.insert(segment_header_bytes, slot.bytes, segment_header_bytes);
-  next.is_changed = true;
+  next.is_changed = next.has_other_deadline = true;
   drop(slot);
-  set_deadline(next, deadline);
 }
 
 void Segments::drop(Open& slot) {
   const Queue queue = queue_of(slot.segment);
   std::uint64_t& first = state_.segments.first[queue];
   if (slot.segment == segment_of(queue, first) && first != state_.segments.last[queue]) ++first;
-  set_deadline(slot, never);
+  slot.bytes.resize(segment_header_bytes);
+  slot.has_other_deadline = true;
+  write_deadline(slot);
   if (slot.is_in_map) map_.erase(numbered_key(segment_prefix, slot.segment));
   --state_.segments.count;
   slot.segment = slot.last_use = 0;
@@ -189,20 +185,27 @@ void Segments::drop(Open& slot) {
 
 // --- Deadlines ---
 
-// With `never`, the segment has no record of its deadline.
-void Segments::set_deadline(Open& slot, std::uint64_t deadline) {
+// The segment's header names the record of its deadline that is in the map, or `never` for none.
+// Both follow the keys only here, so that a run of changes moves them once.
+void Segments::write_deadline(Open& slot) {
+  if (!std::exchange(slot.has_other_deadline, false)) return;
   const std::uint64_t former = deadline_in(slot.bytes);
+  std::uint64_t deadline = never;
+  for_each_use(slot.bytes, [&deadline](const Use& use) {
+    deadline = std::min(deadline, nanoseconds(use.expires));
+    return true;
+  });
   if (deadline == former) return;
   if (former != never) map_.erase(segment_deadline_key(former, slot.segment));
   if (deadline != never) map_.put(segment_deadline_key(deadline, slot.segment), {}).value();
   boost::endian::store_little_u64(reinterpret_cast<unsigned char*>(slot.bytes.data()), deadline);
   slot.is_changed = true;
-  state_.segments.next_deadline = std::min(state_.segments.next_deadline, deadline);
 }
 
 void Segments::expire(const std::function<bool(const Use&)>& take) {
   std::uint64_t& next_deadline = state_.segments.next_deadline;
-  for (std::size_t fruitless = 0; next_deadline <= state_.time;) {
+  while (next_deadline <= state_.time) {
+    for (Open& slot : slots_) write_deadline(slot);
     // What was removed before that place would slow the search down.
     const Bytes from = numbered_key(segment_deadline_prefix, std::exchange(next_deadline, never));
     boost::container::static_vector<std::pair<std::uint64_t, std::uint64_t>, deadlines_read_ahead>
@@ -215,11 +218,8 @@ void Segments::expire(const std::function<bool(const Use&)>& take) {
       return is_taken;
     });
     for (const auto& [deadline, segment] : due) {
-      const std::uint64_t keys_before = state_.segments.keys;
       Open* const slot = open(segment);
-      const bool goes_on = slot == nullptr || expire_in(*slot, take);
-      fruitless += state_.segments.keys == keys_before ? 1U : 0U;
-      if (goes_on && fruitless < fruitless_visits_max) continue;
+      if (slot != nullptr && expire_in(*slot, take)) continue;
       next_deadline = std::min(next_deadline, deadline);
       return;
     }
@@ -231,7 +231,7 @@ bool Segments::expire_in(Open& slot, const std::function<bool(const Use&)>& take
   expect_keys(slot, state_.time);
   Bytes left = slot.bytes.substr(0, segment_header_bytes);
   left.reserve(slot.bytes.size());
-  std::uint64_t deadline = never;
+  std::uint64_t& next_deadline = state_.segments.next_deadline;
   bool is_refused = false;
   for_each_use(slot.bytes, [&](const Listed& use) {
     const bool is_offered = !is_refused && state_.is_over(use.expires);
@@ -240,14 +240,14 @@ bool Segments::expire_in(Open& slot, const std::function<bool(const Use&)>& take
       return true;
     }
     is_refused = is_refused || is_offered;
-    deadline = std::min(deadline, nanoseconds(use.expires));
+    next_deadline = std::min(next_deadline, nanoseconds(use.expires));
     left.append(slot.bytes, use.begin, use.end - use.begin);
     return true;
   });
-  const bool has_shrunk = left.size() < slot.bytes.size();
-  slot.bytes.assign(left);
-  if (!is_refused) set_deadline(slot, deadline);
-  if (has_shrunk) settle(slot);
+  if (left.size() < slot.bytes.size()) {
+    slot.bytes.assign(left);
+    settle(slot);
+  }
   return !is_refused;
 }
 
@@ -326,6 +326,7 @@ Segments::Open& Segments::fill(Open& slot, std::uint64_t segment, BytesView byte
 }
 
 void Segments::write(Open& slot) {
+  write_deadline(slot);
   if (!std::exchange(slot.is_changed, false)) return;
   map_.put(numbered_key(segment_prefix, slot.segment), slot.bytes).value();
   slot.is_in_map = true;

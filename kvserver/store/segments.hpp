@@ -49,7 +49,7 @@ class Segments {
   void pop_front(Queue queue);
 
   /// Offers keys that are due to `take`, and cuts out those for which it returns true. Ends at the
-  /// first refusal, or after some segments whose due keys have already left.
+  /// first refusal.
   void expire(const std::function<bool(const Use&)>& take);
 
   /// Stages what is kept in memory.
@@ -63,6 +63,7 @@ class Segments {
     Bytes bytes;
     bool is_changed = false;
     bool is_in_map = false;
+    bool has_other_deadline = false;  // Its header may not be the earliest deadline of its keys.
     std::uint64_t last_use = 0;
   };
 
@@ -76,8 +77,8 @@ class Segments {
   void write(Open& slot);
 
   bool expire_in(Open& slot, const std::function<bool(const Use&)>& take);
-  void count(const Open& slot, const Use& use, bool is_added);
-  void set_deadline(Open& slot, std::uint64_t deadline);
+  void count(Open& slot, const Use& use, bool is_added);
+  void write_deadline(Open& slot);
   void settle(Open& slot);
   void drop(Open& slot);
   void expect_keys(const Open& slot, std::uint64_t due_by);

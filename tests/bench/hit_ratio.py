@@ -8,9 +8,9 @@ Each request is a GET, sent to the nodes in turn; a miss is followed by a PUT wi
 optimum, which knows the future. A trace is a gzipped sequence of big-endian 32-bit key numbers.
 Without one, the requests follow a Zipf distribution over ten times as many keys as there is room.
 
-Values have --value-bytes. With --mixed each key has its own size, from 100 bytes to 25 kB, the limit
-has room for --keys keys of the mean size, and the default trace has scans of the largest values.
-Then the share of the requested bytes that were hits is given too. The optimum is left out, since
+Values have --value-bytes. With --mixed each key has its own size, from 100 bytes to 25 kB, the
+limit has room for --keys keys of the mean size, and the default trace has scans of the largest
+values. Then the share of the requested bytes that were hits is given too. The optimum is left out, since
 Belady's rule does not find it for unequal sizes.
 """
 import argparse

@@ -44,12 +44,21 @@ TEST_CASE("exactly the pinned keys survive eviction", "[kv][pin]") {
     return Operation{Kind::put, "k", value, Unchanged{}, ttl, false, pin};
   };
   const Bytes too_large = largest + 'v';
+  Operation growing = keeping(Kind::put);
+  growing.value = too_large;
   const std::vector<Row> rows{
       {{lock(largest, 1h)}, is_new},
       {{lock(largest, 1h + 1ns)}, false},
       {{lock(too_large, 61s)}, false},
       {{lock(too_large, 60s)}, true},
       {{lock("1", 1h, Pin::no)}, false},
+      {{lock("1", 5min), write(Kind::touch, 1h, Pin::by_default)}, is_new},
+      {{lock("1", 5min), write(Kind::touch, 1h + 1ns, Pin::by_default)}, false},
+      {{lock("1", 5min), write(Kind::increment, {}, Pin::by_default)}, is_new},
+      {{lock("1", 5min), keeping(Kind::put)}, is_new},
+      {{lock("1", 5min), growing}, false},
+      {{lock("1", 1min), growing}, true},
+      {{lock("1", 5min), keeping(Kind::touch, Pin::yes), growing}, true},
       {{plain, write(Kind::put, 1h, Pin::by_default, Exists{})}, false},
       {{pinned, write(Kind::touch, 2h, Pin::by_default)}, true},
       {{pinned}, true},
@@ -274,7 +283,8 @@ class Load {
 // Markers of deduplication are written like locks.
 TEST_CASE("small locks of more than a minute pin only a quarter of the cache", "[kv][pin]") {
   Bounded cache(false, 40);
-  const std::uint64_t quarter = cache.state().limit / 4;
+  cache.put("permanent", {}, GENERATE(0U, 32U) * key_cost);
+  const std::uint64_t quarter = (cache.state().limit - cache.state().bytes) / 4;
   for (std::uint64_t key = 0; key < 1000; ++key) {
     REQUIRE(cache.apply({{Kind::put, name(key), "1", Unchanged{}, 1h}})[0].outcome ==
             Outcome::created);

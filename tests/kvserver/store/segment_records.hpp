@@ -66,6 +66,7 @@ class SegmentRecords {
             "a segment lacks its deadline");
     require(deadline >= state_.segments.next_deadline, "the next deadline is too late");
     require(!in.done(), "a segment is empty");
+    std::uint64_t earliest = never;
     while (in.ok() && !in.done()) {
       const std::size_t key_bytes = in.u8();
       const Listed use{segment, in.u16(), in.u64()};
@@ -74,12 +75,13 @@ class SegmentRecords {
       for (std::uint64_t byte = 128, unit = 1; byte >= 128; unit *= 128) {
         used += (byte = in.u8()) % 128 * unit;
       }
-      require(use.expires >= deadline, key + " expires before its segment's deadline");
+      earliest = std::min(earliest, use.expires);
       require(used >= std::exchange(last_used_[queue], used), key + " is out of order");
       require(listed_.emplace(key, use).second, key + " is listed twice");
       places[key] = {queue, used};
     }
     require(in.ok(), "a segment is malformed");
+    require(deadline == earliest, "a segment's deadline is not its first key's");
   }
 
   void check_items() {

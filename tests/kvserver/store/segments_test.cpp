@@ -232,18 +232,22 @@ TEST_CASE("keys that outlive their neighbours still share segments", "[kv][segme
   CHECK(SegmentRecords(cache.driver.store()).wrong.value_or("") == "");
 }
 
-// The search for due keys ends after some segments that have none, and the data must not grow then.
-TEST_CASE("a write makes room behind many deadlines whose keys have left", "[kv][segment]") {
+// Catches deadlines of deleted keys that hold up the expiry of others, and so cost live keys.
+TEST_CASE("the deadlines of keys that have left take no work", "[kv][segment]") {
   Bounded cache(false, 0);
   constexpr std::uint64_t keys = 6000;
   for (std::uint64_t key = 0; key < keys; ++key) cache.put(name(key), key % 10 == 0 ? 1h : 24h, 0);
   for (std::uint64_t key = 0; key < keys; key += 10) cache.apply({{Kind::erase, name(key)}});
+  cache.fill(keys, keys + 60, 90min);
   const std::uint64_t limit = cache.state().bytes;
   cache.apply({{Kind::set_limit, {}, std::to_string(limit)}});
   cache.time += 2h;
   cache.put("large", 24h, 50'000);
-  CHECK(cache.state().first_deadline() <= cache.state().time);
   CHECK(cache.state().bytes <= limit);
+  CHECK(cache.state().evicted == 0);
+  cache.apply({});
+  CHECK(cache.state().expired == 60);
+  CHECK(cache.state().first_deadline() > nanoseconds({23h}));
 }
 
 TEST_CASE("a scan flushes no used keys, whether they are packed or loose", "[kv][segment][evict]") {

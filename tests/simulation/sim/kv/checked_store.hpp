@@ -207,7 +207,9 @@ class CheckedStore {
   // Absent: the command's other keys, or the expiry of this one, may change the answer.
   static std::optional<bool> has_room_for_pins(const State& former, const Command& command) {
     const bool is_certain =
-        former.limit == 0 || (command.size() == 1 && former.pins.bytes < former.limit / 4);
+        former.limit == 0 ||
+        (command.size() == 1 &&
+         4 * former.pins.bytes + former.pins.permanent_bytes + 4 <= former.limit);
     return is_certain ? std::optional(true) : std::nullopt;
   }
 
@@ -217,6 +219,11 @@ class CheckedStore {
     if (write.pin == Pin::yes) return true;
     if (state.version >= 6 && write.kind == Kind::touch && write.pin == Pin::no) return false;
     if (std::holds_alternative<Claimed>(write.condition)) return false;
+    if (was_pinned && old->is_lock && (write.kind != Kind::put || write.keeps_ttl)) {
+      const bool is_too_long = write.kind == Kind::touch && !write.keeps_ttl &&
+                               (write.ttl.count() == 0 || write.ttl > std::chrono::hours(1));
+      return write.value.size() <= 256 && !is_too_long;
+    }
     if (write.keeps_ttl) return was_pinned;
     const bool may_pin = write.pin != Pin::no && is_short_ttl(write.ttl);
     const bool is_lock =
