@@ -9,7 +9,7 @@ Cache::Awaitable<std::optional<Index>> Cache::get_or_claim(Lookup& lookup, Job& 
   std::optional<Index> claim;
   co_await read_key(lookup, job, raft::ReadLevel::stale, Purpose::check);
   if (!lookup.item && has_version(fills_version)) {
-    lookup.access.fresh_at = claim = co_await write_beside_read(lookup.access, operation);
+    claim = co_await write_beside_read(lookup.access, operation);
   }
   co_await get(lookup, job);
   if (lookup.item) co_return std::nullopt;
@@ -27,16 +27,18 @@ Cache::Awaitable<> Cache::cancel_claims(Access& access, BytesView prefix) {
   }
   if (!has_version(fills_version)) co_return;
   const Operation operation{Kind::cancel_fills, prefix};
-  access.fresh_at = co_await write_beside_read(access, operation);
+  co_await write_beside_read(access, operation);
 }
 
-// Returns the index of the write's entry. The request stays a read: it keeps its own position in
-// the log, and does not let a pipelined write begin.
-Cache::Awaitable<Index> Cache::write_beside_read(Access access, const Operation& operation) {
+// Returns the index in the reply, and makes the write's entry the read's barrier. The request stays
+// a read: it keeps its own position in the log, and does not let a pipelined write begin.
+Cache::Awaitable<Index> Cache::write_beside_read(Access& read, const Operation& operation) {
+  Access access = read;
   access.order = nullptr;
   const Command command{operation};
-  co_await write(access, command);
-  co_return access.entry.value().index;
+  const Replies replies = co_await write(access, command);
+  read.fresh_at = access.entry.value().index;
+  co_return replies.front().change_index;
 }
 
 }  // namespace kv

@@ -26,6 +26,7 @@
 #include <mutex>
 #include <optional>
 #include <random>
+#include <set>
 #include <sstream>
 #include <stdexcept>
 #include <string>
@@ -905,8 +906,13 @@ class Cache {
     }
     const std::function<bool()> is_closed = closing();
     std::optional<Entry> lock;
-    while (!lock) {
-      if (auto value = get(key)) return std::move(*value);
+    std::set<std::string> claims;
+    for (bool has_waited = false; !lock; has_waited = true) {
+      Response response = has_waited ? get_or_claim(key) : send(Verb::get, key);
+      if (response.result_int() == 200) return std::move(response.body());
+      if (response.count("X-KV-Claim") != 0) claims.emplace(response["X-KV-Claim"]);
+      // Deletions keep outdating the others' values, so a turn would never come for all waiters.
+      if (claims.size() == 3) return fill(key, compute, query);
       lock = lock_or_wait(key, is_closed);
       if (!lock && is_closed()) throw closed_error();
     }
@@ -1087,9 +1093,7 @@ class Cache {
   // Returns the computed value, or one that another client has set. The caller holds the lock.
   std::string fill(const std::string& key, const std::function<std::string()>& compute,
                    const std::string& query) {
-    Call read = on_key(Verb::get, key, "");
-    read.headers.emplace_back("Prefer", "claim");
-    Response response = exchange(read, options.patience);
+    Response response = get_or_claim(key);
     // The previous lock holder may have just stored the value.
     if (response.result_int() == 200) return std::move(response.body());
     const std::string claim(response["X-KV-Claim"]);  // Empty below cluster version 6.
@@ -1101,6 +1105,12 @@ class Cache {
     std::string value = compute();
     if (send(Verb::put, key, added + query, value).result_int() != 412) return value;
     return get(key).value_or(std::move(value));
+  }
+
+  Response get_or_claim(const std::string& key) {
+    Call read = on_key(Verb::get, key, "");
+    read.headers.emplace_back("Prefer", "claim");
+    return exchange(read, options.patience);
   }
 
   // Tries to acquire the key's lock for fill_once(). If another client holds it, waits up to 2 s

@@ -46,6 +46,7 @@ _SLOW_SECONDS = 60  # After a slow attempt, all attempts get the full timeout fo
 _NAME_IDLE_SECONDS = 1800  # The cluster forgets a client name after an hour.
 _IMPOSSIBLE_INDEX = 2**53 - 1  # No log reaches it, so a write with this `cas` changes nothing.
 _FILL_SECONDS = 30  # After this time, another caller of `fill_once` takes over.
+_FILL_CLAIMS_MAX = 3  # A waiter that has seen so many, with deletions between, computes for itself.
 _X509_V_FLAG_PARTIAL_CHAIN = 0x80000  # The module ssl names it only from Python 3.10 on.
 _PLAIN_PATH = re.compile(r"[\w.~/:-]*", re.ASCII)  # Of these, `quote` changes only the colon.
 _UNRESERVED = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789_.~-"
@@ -946,11 +947,15 @@ class Cache:
         """
         key = _key_text(key)
         lock, wait = "fill/" + key, None
+        claims: set[str | None] = set()
         _check_fill_ttl(ttl)
         while True:
-            response = self.send("GET", "kv/" + key)
+            response = self.send("GET", "kv/" + key, prefer="claim" if wait else None)
             if response.status == 200:
                 return response.value
+            claims.add(response.headers.get("X-KV-Claim"))
+            if len(claims - {None}) == _FILL_CLAIMS_MAX:
+                return self._fill(key, compute, ttl)
             try:
                 response = self.send("PUT", "kv/" + lock, "1", cas=0, ttl=_FILL_SECONDS, pin=True)
             except RequestFailed as error:

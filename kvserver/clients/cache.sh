@@ -351,7 +351,8 @@ cache_incr() {
 cache_fill_once() {
   [[ $# -ge 3 && $2 != keep ]] ||
     cache_usage "cache_fill_once KEY TTL COMMAND [ARGUMENT...]" || return
-  local key=$1 ttl=$2 cache_lock=fill/$1 cache_taken cache_newer result failed=0
+  local key=$1 ttl=$2 cache_lock=fill/$1 cache_taken='' cache_newer result failed=0
+  local cache_seen='' cache_claims=0
   shift 2
   while true; do
     if cache_get "$key"; then return 0; fi
@@ -361,12 +362,16 @@ cache_fill_once() {
       cache_lock=$key.fill-lock  # A token that may write the key may write this one.
       continue
     fi
-    [ "$status" = 412 ] || break
+    [ "$status" = 412 ] || { cache_taken=${cache_etag//[^0-9]/} && break; }
     # Another client computes the value, and releases the lock also if that fails.
     # A node refuses the long poll if its watches are used up. Then this loop polls.
     cache_patience=0 send GET "$cache_lock" "index=$index&wait=2s" 2>/dev/null || sleep 0.2
+    # If deletions keep outdating the others' values, this call computes without the lock.
+    cache_patience=0 send GET "$key" "" -H "Prefer: claim" 2>/dev/null || continue
+    [[ -z $cache_claim || $cache_claim == "$cache_seen" ]] || cache_claims=$((cache_claims + 1))
+    cache_seen=$cache_claim
+    [ "$cache_claims" -lt 3 ] || break
   done
-  cache_taken=${cache_etag//[^0-9]/}
   if ! send GET "$key" "" -H "Prefer: claim"; then
     failed=1
   elif [ "$status" = 200 ]; then  # The previous holder of the lock has just set the key.
@@ -379,7 +384,7 @@ cache_fill_once() {
       result=$cache_newer
     fi
   fi
-  cache_release_fill_lock "$cache_lock" "$cache_taken"
+  [ -z "$cache_taken" ] || cache_release_fill_lock "$cache_lock" "$cache_taken"
   [ "$failed" = 0 ] && printf '%s\n' "$result"
 }
 

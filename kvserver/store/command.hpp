@@ -209,7 +209,7 @@ struct Reply {
   Outcome outcome = Outcome::malformed;
   /// created, replaced, deleted, full: the index of this command's own entry. found,
   /// precondition_failed: the key's last change, 0 if it is absent; of erase_prefix 0 if no such
-  /// key is left. Else 0.
+  /// key is left. Of claim_fill, the entry of the key's oldest claim that still lasts. Else 0.
   Index change_index{};
   Bytes value{};
   raft::Duration ttl{0};     ///< found: what is left of it; 0: none.

@@ -19,14 +19,16 @@ Bytes claim_key(BytesView key) { return Bytes(claim_prefix).append(key); }
 
 }  // namespace
 
-void FillClaims::add(BytesView key) {
-  if (!claims().emplace(key, state_.applied).second) return;
+Index FillClaims::add(BytesView key) {
+  const auto [claim, is_new] = claims().emplace(key, state_.applied);
+  if (!is_new) return claim->second;
   Bytes index;
   raft::util::Writer(index).u64(state_.applied.value);
   map_.put(claim_key(key), index).value();
   ++state_.claims.count;
   state_.claims.bytes += claim_overhead + key.size();
   if (state_.claims.bytes > claims_bytes_max) drop_older_half();
+  return state_.applied;
 }
 
 bool FillClaims::has_lasted(BytesView key, Index since) {

@@ -16,8 +16,8 @@ class FillClaims {
   /// The arguments must outlive this object.
   FillClaims(raft::OrderedMap& map, State& state) : map_(map), state_(state) {}
 
-  /// Claims the key with the present entry, unless it has a claim.
-  void add(BytesView key);
+  /// Claims the key with the present entry, unless it has a claim. Returns the claim's entry.
+  Index add(BytesView key);
   /// Whether the key has had a claim without a break since the entry `since`.
   bool has_lasted(BytesView key, Index since);
   void end(BytesView key);

@@ -213,8 +213,7 @@ Reply Machine::carry_out(const Operation& operation, const Found& item) {
       mark_read(operation.value);
       break;
     case Kind::claim_fill:
-      claims_.add(operation.key);
-      break;
+      return {Outcome::replaced, claims_.add(operation.key)};
     case Kind::cancel_fills:
       claims_.end_under(operation.key);
       break;

@@ -10,8 +10,8 @@ Without one, the requests follow a Zipf distribution over ten times as many keys
 
 Values have --value-bytes. With --mixed each key has its own size, from 100 bytes to 25 kB, the
 limit has room for --keys keys of the mean size, and the default trace has scans of the largest
-values. Then the share of the requested bytes that were hits is given too. The optimum is left out, since
-Belady's rule does not find it for unequal sizes.
+values. Then the share of the requested bytes that were hits is given too. The optimum is left out,
+since Belady's rule does not find it for unequal sizes.
 """
 import argparse
 import collections

@@ -79,6 +79,24 @@ def a_deletion_ends_the_claims_of_other_clients(client: Client) -> None:
 
 
 @needs("fill")
+def a_waiter_computes_for_itself_if_deletions_go_on(client: Client) -> None:
+    """Otherwise a key that is deleted often would serve one waiter for each computation."""
+    def serve(exchange: Exchange) -> None:
+        if (exchange.command, key_of(exchange)) == ("GET", lock_of(client)):
+            rounds.append(client.direct("DELETE", path_of(client.prefix + b"page")))
+            client.direct("PUT", path_of(lock_of(client)) + "?ttl=3600", b"next holder")
+        exchange.relay()
+
+    rounds: list[object] = []
+    take_lock(client)
+    with Front(client.node, serve) as front:
+        client.open(front.url, timeout=PATIENCE)
+        same(client("fill", b"page", b"computed"), [b"computed"])
+    expect(len(rounds) >= 3, f"it waits only {len(rounds)} times")
+    same(client.direct("GET", path_of(lock_of(client))).body, b"next holder")
+
+
+@needs("fill")
 def filling_excludes_other_clients(client: Client) -> None:
     statuses = []
     same(fill_while(client, lambda: statuses.append(take_lock(client))), [b"computed"])
@@ -144,6 +162,7 @@ def filling_works_with_a_token_for_one_prefix(client: Client) -> None:
 CASES: list[Case] = [
     a_value_is_filled_once, filling_spares_a_newer_value,
     filling_stores_no_value_that_a_deletion_has_outdated,
+    a_waiter_computes_for_itself_if_deletions_go_on,
     a_deletion_ends_the_claims_of_other_clients, filling_excludes_other_clients,
     filling_spares_the_lock_of_the_next_holder, a_waiting_caller_follows_the_lock,
     a_waiting_caller_needs_no_long_poll, filling_works_with_a_token_for_one_prefix]

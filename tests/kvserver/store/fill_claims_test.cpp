@@ -53,6 +53,8 @@ TEST_CASE("a later client's claim does not revive an outdated one", "[kv][fill]"
   const Index outdated = claim(cache, "k");
   cache.apply({{Kind::erase, "k"}});
   const Index later = claim(cache, "k");
+  CHECK(later > outdated);
+  CHECK(claim(cache, "k") == later);
   CHECK_FALSE(fills(cache, "k", outdated));
   CHECK(fills(cache, "k", later));
 }
