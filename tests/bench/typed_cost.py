@@ -19,11 +19,14 @@ def run(*words: str, wrapper: tuple[str, ...] = ()) -> subprocess.CompletedProce
                               capture_output=True)
 
 
-def instructions_per_job(*words: str) -> float:
+def instructions(*words: str) -> int:
     counter = ("valgrind", "--tool=cachegrind", "--cache-sim=no", "--cachegrind-out-file=/dev/null")
-    short, long = (int(re.findall(r"I +refs: +([\d,]+)", run(*words, str(jobs), wrapper=counter).stderr)
-                       [0].replace(",", "")) for jobs in (JOBS, 2 * JOBS))
-    return (long - short) / JOBS
+    report = run(*words, wrapper=counter).stderr
+    return int(re.findall(r"I +refs: +([\d,]+)", report)[0].replace(",", ""))
+
+
+def instructions_per_job(*words: str) -> float:
+    return (instructions(*words, str(2 * JOBS)) - instructions(*words, str(JOBS))) / JOBS
 
 
 def show(name: str, one: float, base: float) -> None:
