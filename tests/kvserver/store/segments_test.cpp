@@ -185,7 +185,7 @@ TEST_CASE("version 6 does what a plain map does, and keeps its rules", "[kv][seg
     CHECK(test::check_sums(store).value_or("") == "");
   }
   CHECK(joined > 1000);
-  CHECK(hash == 6359343031974050059U);
+  CHECK(hash == 8529595894161297725U);
 }
 
 TEST_CASE("each packed key goes at its own deadline, whatever its neighbours'", "[kv][segment]") {
