@@ -46,7 +46,7 @@ TEST_CASE("a write pins by its parameter, its header or the default", "[http][pi
   Pinning f;
   CHECK(f.post(target, pin).status / 100 == 2);
   CHECK(f.is_pinned("k") == is_pinned);
-  CHECK((header(f.post("/v1/kv/k?op=touch&ttl=2h"), "X-KV-Pin") == "true") == is_pinned);
+  CHECK((header(f.post("/v1/kv/k?op=touch&ttl=1h"), "X-KV-Pin") == "true") == is_pinned);
   for (const char* list : {"/v1/kv", "/v1/kv?key=k", "/v1/kv?keys&sizes"}) {
     CHECK((f.get(list).find(R"("pin":true)") != std::string::npos) == is_pinned);
   }
