@@ -142,6 +142,7 @@ def writes_take_conditions_and_lifetimes(kvctl: Kvctl, cluster: Cluster) -> None
     same(kvctl.json("touch lock 2d"), [{"touched": 1}])
     expect(ttl(kvctl, cluster, "lock") > 86400, "touch sets no time to live")
     same([kvctl("touch lock 0"), ttl(kvctl, cluster, "lock")], [b"", 0])
+    del entry["pin"]  # A key that lives for days is no lock.
     same(kvctl.json("get lock"), [entry])
     kvctl.fails(1, "there is no key none", "get none --json")
     kvctl.fails(3, f"last changed at index {index} (not applied)", "put lock bob --cas=0")

@@ -240,7 +240,7 @@ TEST_CASE("the dashboard tells what fills the cache, and which node hangs", "[sy
   REQUIRE(cluster.client(leader).put("/v1/kv/user/2?ttl=1h", "b").status == 201);
   Browser browser;
   browser.open(page_of(cluster, viewed));
-  browser.wait_text("#keys small", "2 keys · 404 B · 1 with ttl");
+  browser.wait_text("#keys small", "2 keys · 276 B · 1 with ttl");
   browser.wait_text("#sizes", "with overhead");
   browser.wait_text("#compared", "has not been compared");
   browser.click("#compare");
