@@ -40,7 +40,7 @@ def the_list_and_the_open_key_follow_each_change(visit: Visit) -> None:
         browser.replace("#value", "x" * 30)
         browser.type("#ttl", "90m")
         browser.click("#save")
-        browser.wait_text("#keys", "306 B · 8")  # The minutes have begun to pass.
+        browser.wait_text("#keys", "178 B · 8")  # The minutes have begun to pass.
         visit.node.ask("POST", "/v1/kv/follow/key?op=touch&ttl=0")  # A watch would not report it.
         browser.wait_text("#keys", "168 B · no ttl")
         browser.wait(lambda: not browser.text("#lives"), "the key does not expire")
