@@ -61,6 +61,7 @@ target_compile_options(kvserver_http PRIVATE
 
 add_executable(kvserver main.cpp)
 include(${CMAKE_CURRENT_SOURCE_DIR}/jemalloc.cmake)
+include(${CMAKE_CURRENT_SOURCE_DIR}/rocksdb_crc.cmake)
 target_link_libraries(kvserver PRIVATE kvserver_http libraft::raft libraft_flags)
 if(CMAKE_INTERPROCEDURAL_OPTIMIZATION AND CMAKE_CXX_COMPILER_ID STREQUAL "GNU" AND
    CMAKE_CXX_COMPILER_VERSION VERSION_LESS 13)

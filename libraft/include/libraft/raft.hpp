@@ -2,6 +2,7 @@
 #pragma once
 
 #include <libraft/bytes.hpp>
+#include <libraft/crc32c.hpp>
 #include <libraft/error.hpp>
 #include <libraft/error_code.hpp>
 #include <libraft/file_snapshot.hpp>

@@ -4,6 +4,8 @@
 #include <cstddef>
 #include <cstring>
 
+#include <libraft/crc32c.hpp>
+
 #if defined(__x86_64__)
 #define RAFT_CRC32C_SSE42
 #include <nmmintrin.h>
@@ -128,3 +130,5 @@ std::uint32_t crc32c_by_table(BytesView bytes, std::uint32_t crc) {
 }
 
 }  // namespace raft::util
+
+std::uint32_t raft::crc32c(BytesView bytes, std::uint32_t crc) { return util::crc32c(bytes, crc); }

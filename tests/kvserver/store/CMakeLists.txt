@@ -21,6 +21,13 @@ if(NOT LIBRAFT_SANITIZE)
   add_subdirectory(../../simulation/sim/kv sim)
 endif()
 
+if(kvserver_replaces_crc AND NOT LIBRAFT_SANITIZE)
+  raft_test(kv_crc_test QUICK SOURCES rocksdb_crc_test.cpp ${PROJECT_SOURCE_DIR}/kvserver/rocksdb_crc.cpp
+    USES libraft::raft ${CMAKE_DL_LIBS})
+  # The test itself calls nothing of RocksDB, which must be loaded all the same.
+  target_link_options(kv_crc_test PRIVATE LINKER:--no-as-needed)
+endif()
+
 # Apart, so that it can run under the thread sanitizer without RocksDB's uninstrumented threads.
 raft_test(kv_threads_test QUICK SOURCES memory_store_threads_test.cpp watch_threads_test.cpp
   USES kvserver_http libraft::raft)
