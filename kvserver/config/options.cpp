@@ -175,6 +175,12 @@ std::string read_snapshot_log_percent(const std::string& text, Options& to) {
   return expect(percent >= 10 && percent <= 100, "expected a number from 10 to 100");
 }
 
+std::string read_stop_budget(const std::string& text, Options& to) {
+  const auto budget = parse_ttl(text);
+  if (budget) to.stop_budget = *budget;
+  return expect(budget.has_value(), "expected a duration, for example 2m; 0: take no snapshot");
+}
+
 std::string read_io_threads(const std::string& text, Options& to) {
   const auto threads = raft::parse_number(text);
   if (threads) to.io_threads = *threads;
@@ -339,6 +345,8 @@ constexpr Flag limit_flags[] = {
     {"snapshot-log-percent", "", "N", read_snapshot_log_percent,
      "the log may also grow to this percentage of the last snapshot, from 10 to 100; less gives "
      "a faster start and more writes to the disk (default: 100, and less if the values are small)"},
+    {"stop-budget", "7s", "TIME", read_stop_budget,
+     "how long a stop may spend on a snapshot that makes the next start quicker; 0: take none"},
     {"log-cache-bytes", "32MiB", "SIZE",
      read_size<&Options::log_cache_bytes, std::size_t{64} << 10, std::size_t{1} << 36>,
      "newest part of the log kept in memory for followers that lag"},

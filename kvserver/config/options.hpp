@@ -45,6 +45,7 @@ struct Options {
   std::optional<StoreKind> store;  ///< Absent: the data directory says, memory for a new one.
   bool dev = false;
   raft::Duration idle_timeout{0};
+  raft::Duration stop_budget{0};
   std::size_t value_bytes_max = 0;
   std::optional<std::uint64_t> data_bytes_max;  ///< 0: no bound. Absent: as the store has it.
   raft::Retention retention{.count_operations = count_operations};

@@ -289,8 +289,6 @@ class App {
     }
     options.integrity.compare = true;
     options.integrity.compare_every = options_.compare_every;
-    // A store on disk reads each byte twice, since it also verifies its files.
-    if (store_kind_ == StoreKind::rocksdb) options.integrity.compare_bytes_per_second /= 2;
     options.integrity.heal = true;
     options.priority = options_.priority;
     options.probe_members = true;
@@ -348,6 +346,7 @@ class App {
     group_ = *group;
     backend_->attach(*group_);
     joining_->attach(*group_);
+    if (!options_.dev) shutdown_.prepare_with(*group_, options_.stop_budget);
     co_return true;
   }
 

@@ -69,6 +69,11 @@ void Shutdown::watch(const Parts& parts) {
   });
 }
 
+void Shutdown::prepare_with(raft::Group& group, raft::Duration budget) {
+  group_ = &group;
+  budget_ = budget;
+}
+
 void Shutdown::fail(int code, const std::string& reason) {
   log_.error(reason);
   if (exit_code_ == kv::exit_code::success) exit_code_ = code;
@@ -87,13 +92,19 @@ void Shutdown::begin() {
   asio::co_spawn(parts_->node.executor(), stop_in_order(), asio::detached);
 }
 
-// Waits for the requests in flight, including uploads, then transfers leadership and stops the
-// node. The wait ends early if there is no leader. Requests that are waiting for a leader then fail
-// without being applied.
+// Takes a snapshot if that pays, and serves meanwhile. Then waits for the requests in flight,
+// including uploads, transfers leadership and stops the node. The wait ends early if there is no
+// leader. Requests that are waiting for a leader then fail without being applied.
 asio::awaitable<void> Shutdown::stop_in_order() {
   const Parts& parts = *parts_;
-  const auto until = std::chrono::steady_clock::now() + stop_grace;
   parts.caretaker.stop();
+  if (group_ != nullptr && exit_code_ == exit_code::success) {
+    const auto [error] =
+        co_await group_->async_prepare_stop(budget_, asio::as_tuple(asio::deferred));
+    if (error == raft::Errc::timed_out)
+      log_.warning("--stop-budget is too short for a snapshot, so the next start replays the log");
+  }
+  const auto until = std::chrono::steady_clock::now() + stop_grace;
   parts.housekeeper.stop();
   parts.cache.drain();
   parts.server.drain();

@@ -42,6 +42,8 @@ class Shutdown {
   /// Makes SIGINT and SIGTERM start a graceful shutdown of `parts`. Call it once, before running
   /// the io_context. The shutdown finishes by stopping the io_context.
   void watch(const Parts& parts);
+  /// Makes a shutdown without a failure spend up to `budget` on a snapshot of `group`.
+  void prepare_with(raft::Group& group, raft::Duration budget);
   /// Begins the shutdown, as SIGTERM does.
   void begin();
   /// Logs the reason and begins the shutdown. If called again, the first exit code is kept.
@@ -62,6 +64,8 @@ class Shutdown {
   const raft::LogWriter& log_;
   boost::asio::signal_set signals_;
   std::unique_ptr<const Parts> parts_;
+  raft::Group* group_ = nullptr;
+  raft::Duration budget_{};
   int exit_code_ = 0;
   bool has_begun_ = false;
   bool is_recovering_ = false;

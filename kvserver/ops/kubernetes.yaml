@@ -60,9 +60,9 @@ spec:
     metadata:
       labels: {app: kvserver}
     spec:
-      # Keep this at least 20 s above the sleep before a stop. A stopping node takes up to 10 s to
-      # finish its requests, and may need a few more seconds to close its files.
-      terminationGracePeriodSeconds: 60
+      # Keep this at least 20 s above the sleep before a stop plus KVSERVER_STOP_BUDGET. A node then
+      # takes up to 10 s to finish its requests, and may need a few more seconds to close its files.
+      terminationGracePeriodSeconds: 180
       # Otherwise the Services set variables such as KVSERVER_PORT, of which a node warns.
       enableServiceLinks: false
       automountServiceAccountToken: false
@@ -98,6 +98,7 @@ spec:
                   fieldPath: metadata.namespace
             # The same as --data. Otherwise a node warns that the image's value is ignored.
             - {name: KVSERVER_DATA, value: /data/node}
+            - {name: KVSERVER_STOP_BUDGET, value: 2m}
             # For kubectl exec kvserver-1 -- kvctl status.
             - name: KV_URLS
               value: kvserver-1.kvserver-peers.$(NAMESPACE).svc:6000,kvserver-2.kvserver-peers.$(NAMESPACE).svc:6000,kvserver-3.kvserver-peers.$(NAMESPACE).svc:6000

@@ -145,6 +145,15 @@ class Group {
   template <class Token>
   auto async_take_snapshot(Token&& token);
 
+  /// Makes the next start quicker; stop the group or the node afterwards, whatever the result.
+  /// Hands the leadership over and takes a snapshot while the group still serves, if that saves
+  /// more time than it takes, is expected to fit `budget`, and the disk has the space. Otherwise,
+  /// and always for a durable machine, it does nothing. Completes with (error_code).
+  /// Errors: timed_out (the budget is used up, or cancelled; the stop abandons the snapshot),
+  /// storage_full, invalid_argument (`budget` is negative).
+  template <class Token>
+  auto async_prepare_stop(Duration budget, Token&& token);
+
   /// Freezes the state and completes with (error_code, std::unique_ptr<SnapshotReader>) that gives
   /// it as the bytes of a file, while the group goes on: a backup, with which Founding::backup
   /// begins a new cluster. Its read() may block. If no backup can be made, the first read()
@@ -155,8 +164,8 @@ class Group {
 
   /// Has all replicas hash their state at one index, and completes with (error_code,
   /// StateComparison) when this node knows the result. Needs Integrity::compare, else
-  /// invalid_argument. Takes as long as the state needs at Integrity::compare_bytes_per_second, and
-  /// waits for a leader without a deadline. Errors also: version_too_old, healing (also if this
+  /// invalid_argument. Takes as long as the state needs (see Integrity::compare_bytes_per_second),
+  /// and waits for a leader without a deadline. Errors also: version_too_old, healing (also if this
   /// comparison finds the node's own state wrong), timed_out (cancelled).
   template <class Token>
   auto async_compare(Token&& token);
@@ -235,6 +244,7 @@ class Group {
   LIBRAFT_ASIO_ABI void start_add(Done<>, Member member);
   LIBRAFT_ASIO_ABI void start_transfer(Done<>, NodeId target);
   LIBRAFT_ASIO_ABI void start_snapshot(Done<>);
+  LIBRAFT_ASIO_ABI void start_prepare_stop(Done<>, Duration budget);
   LIBRAFT_ASIO_ABI void start_compare(Done<StateComparison>);
   LIBRAFT_ASIO_ABI void start_await_leadership(Done<Term>);
   LIBRAFT_ASIO_ABI void start_await_leadership_end(Done<>, Term term);

@@ -368,6 +368,18 @@ void Operator::take_snapshot(NodeId id) {
   });
 }
 
+void Operator::prepare_stop(NodeId id, Duration budget) {
+  if (!world_.works(id, group_)) return;
+  const std::uint64_t call = calls_.begin(id, "preparation of a stop");
+  world_.on_node(id, Duration{0}, [this, id, budget, group = group_, call] {
+    replica::Replica* const replica = world_.replica(id, group);
+    if (replica == nullptr) return static_cast<void>(calls_.answered(call));
+    replica->prepare_stop(budget, [this, call](const Result<void>& result) {
+      static_cast<void>(calls_.answered(call, result));
+    });
+  });
+}
+
 bool Operator::sees_split(GroupId group) const {
   return world_.has_had_flaw(group) && std::ranges::any_of(world_.up(), [&](NodeId id) {
            if (!world_.works(id, group)) return false;

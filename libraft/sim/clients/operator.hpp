@@ -44,6 +44,8 @@ class Operator {
   void update(NodeId id);
   void transfer(NodeId target);
   void take_snapshot(NodeId id);
+  /// A program may also go on after this, or crash.
+  void prepare_stop(NodeId id, Duration budget);
   bool sees_split(GroupId group) const;
   /// Resolves a split that a replica reports, by naming one whose state is right.
   void resolve_split(GroupId group, const std::set<NodeId>& absent = {});

@@ -119,6 +119,7 @@ void Nemesis::perform(const Action& action, GroupId group) {
     case ActionKind::update:
       return operator_.update(node);
     case ActionKind::snapshot:
+      if (action.other.value % 3 == 0) return operator_.prepare_stop(node, milliseconds(200));
       return operator_.take_snapshot(node);
     case ActionKind::move:
       return move(action, node);
@@ -175,6 +176,7 @@ void Nemesis::strike_process(const Action& action, NodeId node, GroupId group) {
       world_.node(node).disk->faults().power_off_after(action.amount);
       return start_later(node, milliseconds(1500));
     case ActionKind::stop:
+      if (action.other.value % 2 == 0) operator_.prepare_stop(node, seconds(1));
       action.other.value % 2 == 0 ? world_.wind_down(node, seconds(2)) : world_.stop(node);
       return start_later(node, millis);
     case ActionKind::stop_group:

@@ -38,6 +38,7 @@ void draw_limits(Dice& dice, TunedOptions& options) {
   if (dice.chance(80)) tuning.snapshot_chunk_bytes = dice.between(30, 1500);
   if (dice.chance(80)) tuning.snapshot_window_bytes = dice.between(1, 3000);
   if (dice.chance(50)) tuning.gathered_bytes_max = dice.between(0, 2000);
+  tuning.start_saving_min = -std::chrono::seconds(1);  // No log of a run is long enough to pay.
 }
 
 void draw_timing(Dice& dice, TunedOptions& options) {

@@ -31,6 +31,8 @@ struct Tuning {
   /// A follower ends a transfer without progress for this long; the leader after twice that. At
   /// most a day.
   Duration snapshot_patience = std::chrono::seconds(30);
+  /// A stop takes a snapshot only if that saves the next start so much more time than it takes.
+  Duration start_saving_min = std::chrono::milliseconds(100);
 };
 
 }  // namespace raft::core

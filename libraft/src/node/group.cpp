@@ -232,6 +232,16 @@ void Group::start_snapshot(Done<> done) {
                  });
 }
 
+void Group::start_prepare_stop(Done<> done, Duration budget) {
+  if (const auto checked = check_deadline(budget); !checked)
+    return impl_.refuse(std::move(done), checked.error());
+  // A founder that still waits for its replica has no log, and must not wait for the budget.
+  impl_.initiate(std::move(done), Instant{},
+                 [this, budget](node::Call<> call, const Impl::Ticket&) {
+                   return impl_.replica()->prepare_stop(budget, done_with(std::move(call)));
+                 });
+}
+
 void Group::start_compare(Done<StateComparison> done) {
   using Call = node::Call<StateComparison>;
   impl_.initiate(std::move(done), replica::never, [this](Call call, const Impl::Ticket&) {

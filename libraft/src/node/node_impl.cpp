@@ -6,6 +6,7 @@
 
 #include <libraft/settings.hpp>
 #include "node/clock.hpp"
+#include "node/quick_hash.hpp"
 #include "transport/addresses.hpp"
 #include "transport/tcp/socket_options.hpp"
 #include "util/assert.hpp"
@@ -247,6 +248,7 @@ std::string Node::Impl::address() const {
 Instant Node::Impl::now() { return node::boot_time_now(); }
 
 Duration Node::Impl::date() { return std::chrono::system_clock::now().time_since_epoch(); }
+std::unique_ptr<replica::Hash> Node::Impl::quick_hash() { return node::quick_hash(); }
 
 std::uint64_t Node::Impl::clock_id() { return node::boot_clock_id(); }
 

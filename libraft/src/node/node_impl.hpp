@@ -103,6 +103,7 @@ class Node::Impl final : private replica::HostDriver {
   Instant now() override;
   Duration date() override;
   std::uint64_t clock_id() override;
+  std::unique_ptr<replica::Hash> quick_hash() override;
   replica::Home home() const override;
   void wake() override;
   bool stores(GroupId id) override;

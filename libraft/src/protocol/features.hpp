@@ -34,6 +34,7 @@ enum class Feature : std::uint8_t {
   monotonic_dates = 5,  ///< Beside its date, the hard state has a reading of the monotonic clock.
   /// Sessions do not age in an outage, load shortens them less, and they can be single or pooled.
   lasting_sessions = 5,
+  quick_digests = 5,  ///< Comparisons use the driver's quick hash in place of FNV-1a.
 };
 
 /// A node refuses a peer that speaks only older wire versions. Stored data and a group's cluster

@@ -17,4 +17,5 @@ raft_layer(replica TOGETHER SOURCES
   sleep/node_heartbeats.cpp sleep/sleep.cpp
   snapshots/compaction.cpp snapshots/disk_share.cpp snapshots/log_sizes.cpp
   snapshots/snapshot_receiver.cpp snapshots/snapshot_sender.cpp snapshots/snapshots.cpp
+  snapshots/stop_preparation.cpp
   USES raft_core raft_storage)

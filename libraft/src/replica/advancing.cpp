@@ -54,6 +54,7 @@ void Replica::job_done(const lifecycle::Job& job, lifecycle::Workpiece& piece) {
     const Duration took = sleep_.now() - piece.begun;
     context_.counters.apply_us.record(microseconds(took));
     requests_.job_took(job.entries, took);
+    snapshots_.job_took(took);
   }
   if (!job.entries.empty()) applied(job.entries, std::move(piece.outcomes));
   if (!piece.capture || !*piece.capture || context_.has_failed()) return;

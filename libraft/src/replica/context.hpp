@@ -125,6 +125,7 @@ struct Context {
   std::set<NodeId> connected;
   /// Set while this node's disk has no room for the leader's snapshot.
   std::optional<UnfitSnapshot> unfit_snapshot;
+  int stop_preparations = 0;  ///< The pending calls of Replica::prepare_stop().
   Counters counters;
   bool is_pumping = false;
 };

@@ -3,7 +3,9 @@
 #pragma once
 
 #include <cstddef>
+#include <cstdint>
 #include <functional>
+#include <memory>
 #include <optional>
 #include <string>
 #include <vector>
@@ -83,6 +85,15 @@ class IdentityKeeper {
   virtual std::optional<Error> final_error() const = 0;
 };
 
+/// A hash of bytes, whose result does not depend on the pieces in which they come. One thread at a
+/// time.
+class Hash {
+ public:
+  virtual ~Hash() = default;
+  virtual void add(BytesView bytes) = 0;
+  virtual Result<std::uint64_t> finish() = 0;
+};
+
 /// A heartbeat of another node.
 struct LastHeartbeat {
   Duration clock{0};  ///< The sender's.
@@ -99,6 +110,9 @@ class Driver {
   virtual Instant now() = 0;
   /// The wall clock, since 1970. It may be unset, wrong, or step. Any thread.
   virtual Duration date() { return {}; }
+  /// For comparisons since Feature::quick_digests. All nodes of a cluster must give the same kind.
+  /// Null: they go on with FNV-1a, as the simulator's do, which links no library.
+  virtual std::unique_ptr<Hash> quick_hash() { return nullptr; }
   /// Asks for one more turn of the group, after the present one.
   virtual void wake(GroupId group) = 0;
   /// The same for all groups of the node.
@@ -153,9 +167,10 @@ struct Home {
 class HostDriver {
  public:
   virtual ~HostDriver() = default;
-  virtual Instant now() = 0;                      ///< See Driver::now().
-  virtual Duration date() { return {}; }          ///< See Driver::date().
-  virtual std::uint64_t clock_id() { return 0; }  ///< See core::Options::clock_id.
+  virtual Instant now() = 0;                                      ///< See Driver::now().
+  virtual Duration date() { return {}; }                          ///< See Driver::date().
+  virtual std::uint64_t clock_id() { return 0; }                  ///< See core::Options::clock_id.
+  virtual std::unique_ptr<Hash> quick_hash() { return nullptr; }  ///< See Driver::quick_hash().
   virtual Home home() const = 0;
   virtual Transport& transport() = 0;
   /// Asks for one more turn of the host, after the present one.

@@ -109,6 +109,17 @@ Ticket Replica::transfer_leadership(NodeId target, Done done) {
 
 Ticket Replica::take_snapshot(Done done) { return snapshots_.take(std::move(done)); }
 
+Ticket Replica::prepare_stop(Duration budget, Done done) {
+  sleep_.wake_up();
+  return stop_preparation_.start(
+      budget, [this, done = std::move(done)](Result<void> result) mutable {
+        // The stop may come before the next tick would compact the log.
+        if (!context_.has_failed() && !context_.is_stopping() && !context_.is_healing())
+          snapshots_.maintain(repair_.comparisons().is_open(), sleep_.now());
+        done(std::move(result));
+      });
+}
+
 Ticket Replica::compare(Done done) { return repair_.compare(std::move(done)); }
 
 Ticket Replica::trust_state(NodeId trusted, Done done) {

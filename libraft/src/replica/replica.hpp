@@ -18,6 +18,7 @@
 #include "replica/members/upkeep.hpp"
 #include "replica/repair/repair.hpp"
 #include "replica/requests/forwarded.hpp"
+#include "replica/snapshots/stop_preparation.hpp"
 
 namespace raft::replica {
 
@@ -45,6 +46,7 @@ class Replica final : lifecycle::MachineRunner::Listener {
   Ticket change_membership(MembershipChange change, Done done);
   Ticket transfer_leadership(NodeId target, Done done);
   Ticket take_snapshot(Done done);
+  Ticket prepare_stop(Duration budget, Done done);
   /// These have no deadline. The term of the leadership is in the result's id.
   Ticket compare(Done done);
   Ticket trust_state(NodeId trusted, Done done);
@@ -168,6 +170,7 @@ class Replica final : lifecycle::MachineRunner::Listener {
   Requests requests_;
   Forwarded forwarded_{context_, sleep_, requests_};
   Snapshots snapshots_;
+  StopPreparation stop_preparation_{context_, requests_, snapshots_};
   Repair repair_;
   Upkeep upkeep_{context_, sleep_, requests_, versions_};
 

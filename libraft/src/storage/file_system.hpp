@@ -44,6 +44,9 @@ class FileSystem {
     /// Appends all bytes. After an error an unknown part of them was written. Waits if the file
     /// would grow too fast.
     virtual Result<void> append(BytesView bytes) = 0;
+    /// Whether append() keeps to `growth_per_second`, as it does at first, or goes as fast as the
+    /// disk writes back.
+    virtual void set_paced(bool /*is_paced*/) {}
     virtual Result<void> sync() = 0;
   };
 

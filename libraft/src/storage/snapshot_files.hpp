@@ -130,6 +130,10 @@ class SnapshotFiles::Writer {
   /// The next bytes. Errors: storage_full and storage_failed end this writer; corrupt: more than
   /// was announced.
   Result<void> append(BytesView bytes);
+  /// See FileSystem::Writer::set_paced().
+  void set_paced(bool is_paced) {
+    if (file_) file_->set_paced(is_paced);
+  }
 
   /// Completes the file, verifies and syncs it, and gives it its final name. Errors: as append();
   /// corrupt: the received file is not the announced one, and was removed.

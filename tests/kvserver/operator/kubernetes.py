@@ -11,8 +11,8 @@ import threading
 import time
 
 from cases import output_of
-from pods import (DOMAIN, GRACE_SECONDS, MANUAL, PRE_STOP_SECONDS, SERVICE_PORTS, Pod, StatefulSet,
-                  enter_namespaces)
+from pods import (BUDGET_SECONDS, DOMAIN, GRACE_SECONDS, MANUAL, PRE_STOP_SECONDS, SERVICE_PORTS,
+                  Pod, StatefulSet, enter_namespaces)
 from rig.checks import BROKEN_CONNECTION, PATIENCE, expect, wait_for
 from rig.network import in_background
 from rig.node import bearer, wait_voters
@@ -141,7 +141,8 @@ def keep_writing(pod: Pod, acknowledged: list[float], end: threading.Event) -> N
 
 
 def a_rolling_update_hardly_pauses_writes(cluster: StatefulSet) -> None:
-    expect(GRACE_SECONDS >= PRE_STOP_SECONDS + 20, "the grace period leaves no time to drain")
+    expect(GRACE_SECONDS >= PRE_STOP_SECONDS + BUDGET_SECONDS + 20,
+           "the grace period leaves no time to drain")
     expect(re.search("`kvctl status`.*rolling update ignores the disruption budget", MANUAL),
            "the manual lets a rolling update begin while a pod is down")
     cluster.names.cache_seconds = CACHE_SECONDS

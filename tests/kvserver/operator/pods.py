@@ -39,6 +39,7 @@ def number_in_manifest(pattern: str) -> int:
 POD_PORT = number_in_manifest(r"name: https, containerPort: (\d+)")
 SERVICE_PORTS = [int(port) for port in re.findall(r"port: (\d+), targetPort: https", MANIFEST)]
 PRE_STOP_SECONDS = number_in_manifest(r"preStop:\s+sleep: {seconds: (\d+)}")
+BUDGET_SECONDS = 60 * number_in_manifest(r"KVSERVER_STOP_BUDGET, value: (\d+)m}")
 GRACE_SECONDS = number_in_manifest(r"terminationGracePeriodSeconds: (\d+)")
 
 

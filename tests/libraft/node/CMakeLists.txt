@@ -4,6 +4,7 @@ raft_test(node_test QUICK
     shutdown_test.cpp stall_test.cpp three_nodes_test.cpp two_groups_test.cpp upgrade_test.cpp words.cpp workers_test.cpp
     leaders_test.cpp recovery_test.cpp call_order_test.cpp failed_leader_test.cpp replacement_test.cpp
     clock_test.cpp server_deadline_test.cpp group_deletion_test.cpp starts_test.cpp waiting_test.cpp
+    quick_hash_test.cpp
   USES libraft::raft)
 # The liars speak the protocol of the nodes by hand, whose archive has all that they need.
 target_include_directories(node_test PRIVATE ${PROJECT_SOURCE_DIR}/libraft/src)

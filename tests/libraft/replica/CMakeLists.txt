@@ -9,6 +9,7 @@ raft_test(replica_parts_test QUICK SOURCES
   backlog_test.cpp
   callers_test.cpp
   deadlines_test.cpp
+  digest_test.cpp
   disk_share_test.cpp
   ending_test.cpp
   erasure_test.cpp
@@ -44,6 +45,7 @@ raft_test(replica_parts_test QUICK SOURCES
   standing_test.cpp
   start_progress_test.cpp
   status_test.cpp
+  stop_preparation_test.cpp
   trust_test.cpp
   versions_test.cpp
   without_leader_test.cpp

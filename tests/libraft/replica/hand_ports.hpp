@@ -65,6 +65,7 @@ struct HandWorker final : replica::Worker {
 struct HandDriver final : replica::Driver {
   Instant now() override { return time; }
   Duration date() override { return time.time_since_epoch() + date_offset; }
+  std::unique_ptr<replica::Hash> quick_hash() override { return std::move(next_hash); }
   void wake(GroupId) override {
     if (std::exchange(next_wake_throws, false)) throw std::bad_alloc();
     ++wakes;
@@ -86,6 +87,7 @@ struct HandDriver final : replica::Driver {
   }
 
   replica::Budgets shared;
+  std::unique_ptr<replica::Hash> next_hash;
   bool lets_sleep = false;
   bool hears_heartbeats = false;      ///< Of all peers. `lets_sleep` implies it.
   bool is_out_of_time = false;        ///< A non-blocking state machine's entries wait meanwhile.

@@ -29,7 +29,6 @@ TEST_CASE("each wrong option is refused with its reason", "[replica][options]") 
         to.hold_version = ClusterVersion{0, 0};
       },
       [](TunedOptions& to) { to.integrity.compare_every = -hours(1); },
-      [](TunedOptions& to) { to.integrity.compare_bytes_per_second = 0; },
       [](TunedOptions& to) { to.attributes.resize(attributes_bytes_max + 1); }};
   REQUIRE(replica::check(TunedOptions{}));
   for (std::size_t at = 0; at < std::size(changes); ++at) {

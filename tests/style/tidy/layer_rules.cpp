@@ -181,8 +181,9 @@ std::optional<std::string> why_not_layer(const fs::path& file, std::string_view 
   if (header.starts_with("boost/beast")) return "libraft knows no HTTP";
   if (!may_know_rocksdb(layer) && brings_rocksdb(header))
     return "only the folders rocks know RocksDB";
-  if (header.starts_with("openssl/") && file.filename() != "tls.cpp") {
-    return "only tls.cpp names OpenSSL";
+  if (header.starts_with("openssl/") && file.filename() != "tls.cpp" &&
+      file.filename() != "quick_hash.cpp") {
+    return "only tls.cpp and quick_hash.cpp name OpenSSL";
   }
   if (header.starts_with("boost/") && (layer == "core" || layer == "protocol")) {
     return layer + " uses the standard library only";

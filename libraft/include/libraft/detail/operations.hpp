@@ -141,6 +141,11 @@ auto Group::async_take_snapshot(Token&& token) {
 }
 
 template <class Token>
+auto Group::async_prepare_stop(Duration budget, Token&& token) {
+  return detail::initiate<Token>(token, this, &Group::start_prepare_stop, budget);
+}
+
+template <class Token>
 auto Group::async_backup(ReadLevel level, Duration deadline, Token&& token) {
   return async_read(
       level, deadline, [this] { return back_up(); }, std::forward<Token>(token));

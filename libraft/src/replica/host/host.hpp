@@ -158,6 +158,7 @@ class Host : public TransportHandler, public Driver {
   // --- Driver, for its groups ---
   Instant now() override { return driver_.now(); }
   Duration date() override { return driver_.date(); }
+  std::unique_ptr<Hash> quick_hash() override { return driver_.quick_hash(); }
   void wake(GroupId group) override;
   Budgets& budgets() override { return budgets_; }
   bool has_time_to_apply() const override { return apply_time_ < apply_time_max; }

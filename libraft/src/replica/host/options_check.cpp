@@ -84,9 +84,6 @@ Result<void> check(const TunedOptions& options) {
   if (options.integrity.compare_every < Duration{0}) {
     return invalid("integrity.compare_every is negative");
   }
-  if (options.integrity.compare_bytes_per_second == 0) {
-    return invalid("integrity.compare_bytes_per_second is 0");
-  }
   if (const auto checked = check_timing(options.timing, options.tuning); !checked) return checked;
   if (const auto checked = check_limits(options.limits, options.tuning); !checked) return checked;
   if (const auto checked = check_retention(options.retention); !checked) return checked;

@@ -60,7 +60,7 @@ void Upkeep::maintain_version() {
 }
 
 bool Upkeep::may_lead() const {
-  if (context_.is_stopping()) return false;
+  if (context_.is_stopping() || context_.stop_preparations > 0) return false;
   if (core_.is_leader() || !core_.leader()) return true;
   const Membership& members = *core_.membership().membership;
   // A new node hears its leader before it has the first entry, and so knows no voters to reach.

@@ -20,8 +20,8 @@ class Upkeep {
   void maintain_version();
   void follow_preference();
 
-  /// Whether this node is fit to become the leader. False while it is stopping, or while it follows
-  /// a leader but cannot reach a majority of the voters.
+  /// Whether this node is fit to become the leader. False while it stops or prepares to, or while
+  /// it follows a leader but cannot reach a majority of the voters.
   bool may_lead() const;
   void send_versions(NodeId peer);
   void set_priority(std::uint32_t priority);

@@ -1,4 +1,4 @@
-// Hashes a captured state on a worker thread, in slices and at a bounded rate.
+// Hashes a captured state on a worker thread, in slices between which it rests.
 #pragma once
 
 #include <cstddef>
@@ -15,11 +15,12 @@ namespace raft::replica {
 /// thread.
 class Digest {
  public:
+  /// For `bytes_per_second`, see Integrity::compare_bytes_per_second.
   Digest(Capture capture, std::size_t bytes_per_second, Worker& worker, Driver& driver);
   /// Stops hashing. A worker frees the captured state, because that may take long.
   void cancel();
 
-  /// Continues hashing if the rate limit allows it. Call this at every tick.
+  /// Continues hashing if it has rested long enough. Call this at every tick.
   void resume();
   /// Returns the digest or an error, or nullopt while hashing is not finished.
   const std::optional<Result<std::uint64_t>>& result() const;

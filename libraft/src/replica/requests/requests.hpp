@@ -35,6 +35,7 @@ class Requests {
   Ticket read_log(Index from, std::size_t bytes_max, std::shared_ptr<LogPage> page, Done done);
   /// Starts a request with the default deadline. `from` is the node that forwarded it, if any.
   Ticket ask(Request request, AnyDone done, NodeId from = {});
+  void wait_for(Ticket ticket, Event event) { callers_.wait_for(ticket, event); }
   void cancel(Ticket ticket);
   void answer(Ticket ticket, Result<Applied>&& result);
   /// Completes a request that was never started.

@@ -56,12 +56,14 @@ struct Snapshots::OwnSnapshot {
 
   /// The finished file; absent: there is more to write. Pauses once the file exceeds `bytes_max`.
   Result<std::optional<SnapshotInfo>> write_some(storage::SnapshotFiles& files,
-                                                 std::size_t slice_bytes, std::uint64_t bytes_max) {
+                                                 std::size_t slice_bytes, std::uint64_t bytes_max,
+                                                 bool is_paced) {
     if (!writer) {
       auto begun = files.begin(capture->meta, capture->records);
       if (!begun) return begun.error();
       writer = *std::move(begun);
     }
+    writer->set_paced(is_paced);
     for (int slices = 0; slices < slices_at_once && !exceeds(bytes_max); ++slices) {
       const Result<Bytes> slice = capture->read(slice_bytes);
       if (!slice) return slice.error();
@@ -172,6 +174,7 @@ void Snapshots::start(std::uint64_t bytes_max) {
 void Snapshots::captured(Capture capture, Duration took) {
   operations_ = 0;
   capture_took_ = took;
+  captured_for_ = applied_for_;
   const EntryId last = capture.meta.last;
   if (last.index.value == 0) {
     bytes_max_.reset();
@@ -179,6 +182,7 @@ void Snapshots::captured(Capture capture, Duration took) {
     return tell_callers(Error{Errc::conflict, "nothing is applied yet"}, Index{});
   }
   if (newest_ && newest_->meta.last == last) return snapshot_is_there(*newest_);
+  captured_at_ = last.index;
   writing_ = std::make_shared<OwnSnapshot>(
       OwnSnapshot{std::make_unique<Capture>(std::move(capture)), nullptr});
   write_on();
@@ -222,9 +226,9 @@ void Snapshots::write_on() {
   }
   auto written = std::make_shared<Result<std::optional<SnapshotInfo>>>(Errc::stopped);
   context_.files_queue.run(
-      [this, own = writing_, written, bytes_max] {
-        *written = own->write_some(context_.ports.files,
-                                   core_.options().tuning.snapshot_chunk_bytes, bytes_max);
+      [this, own = writing_, written, bytes_max, is_paced = context_.stop_preparations == 0] {
+        *written = own->write_some(
+            context_.ports.files, core_.options().tuning.snapshot_chunk_bytes, bytes_max, is_paced);
         if (!*written || **written) *own = {};
       },
       [this, own = writing_, written] {
@@ -234,6 +238,8 @@ void Snapshots::write_on() {
         if (!*written) return no_snapshot(written->error());
         const SnapshotInfo& file = ***written;
         ++context_.counters.snapshots_taken;
+        last_took_ = context_.ports.driver.now() - started_at_;
+        applied_for_ -= std::exchange(captured_for_, {});
         compaction_.share().wrote(file.bytes);
         retries_.wrote(context_.ports.storage.time_to_write(file.bytes), started_at_,
                        context_.ports.driver.now());
@@ -305,6 +311,27 @@ bool Snapshots::is_due(const LogSizes& sizes) const {
          exceeds(distance(last, core_.applied_index()),
                  log_entries_max(retention, newest_bytes())) ||
          (operations_max && exceeds(operations_, *operations_max) && exceeds(bytes, bytes_min));
+}
+
+std::uint64_t Snapshots::log_bytes() const {
+  return compaction_.bytes_since(newest_ ? newest_->meta.last.index : Index{});
+}
+
+Duration Snapshots::time_to_replay() const {
+  // A start reads the log twice, and decodes it.
+  constexpr std::uint64_t bytes_per_second = std::uint64_t{256} << 20;
+  if (log_bytes() == 0) return {};
+  return applied_for_ + std::chrono::microseconds(log_bytes() * 1'000'000 / bytes_per_second);
+}
+
+/// Assumes a disk of twice the usual pace, unless the last snapshot fell far behind that pace.
+Duration Snapshots::time_to_take() const {
+  const Duration paced = context_.ports.storage.time_to_write(newest_bytes());
+  return last_took_ > 2 * paced ? last_took_ : paced / 2;
+}
+
+std::optional<Index> Snapshots::index_being_written() const {
+  return writing_ ? std::optional(captured_at_) : std::nullopt;
 }
 
 // --- for peers ---
@@ -395,6 +422,7 @@ bool Snapshots::may_refresh() {
 SnapshotInfo Snapshots::take_received(Index last) {
   // A newer snapshot may have been received since; it is installed next.
   SnapshotInfo file = received_.at(last);
+  applied_for_ = captured_for_ = {};
   received_.erase(received_.begin(), received_.upper_bound(last));
   return file;
 }

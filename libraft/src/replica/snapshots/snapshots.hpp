@@ -34,6 +34,7 @@ class Snapshots {
   Ticket take(Done done);
   /// Counts an applied entry towards the next snapshot.
   void applied(const Entry& entry);
+  void job_took(Duration took) { applied_for_ += took; }
   /// Advances the transfers in both directions.
   void tick(Instant now);
   /// Offers the newest snapshot to waiting peers, and drives log compaction. Must be called
@@ -92,6 +93,13 @@ class Snapshots {
     return given_up_.index == core_.applied_index() ? given_up_.bytes : 0;
   }
   std::uint64_t newest_bytes() const { return newest_ ? newest_->bytes : 0; }
+  /// The size of the applied entries that the newest snapshot does not cover.
+  std::uint64_t log_bytes() const;
+  /// Estimates how long a start would take to read and apply those entries.
+  Duration time_to_replay() const;
+  /// Estimates how long a snapshot would take that is written without pauses.
+  Duration time_to_take() const;
+  std::optional<Index> index_being_written() const;
   SnapshotSender& sender() { return sender_; }
   const SnapshotSender& sender() const { return sender_; }
   SnapshotReceiver& receiver() { return receiver_; }
@@ -133,6 +141,7 @@ class Snapshots {
   /// Snapshots received from peers and not yet restored, by their last log index.
   std::map<Index, SnapshotInfo> received_;
   std::shared_ptr<OwnSnapshot> writing_;
+  Index captured_at_;  ///< The index of `writing_`, which a worker may be changing.
   std::optional<std::uint64_t> bytes_max_;  ///< The size limit of the snapshot that is being taken.
   GivenUp given_up_;                        ///< The last snapshot that exceeded its limit.
   Duration pause_{};              ///< The retry backoff after failing to write a snapshot.
@@ -148,6 +157,11 @@ class Snapshots {
   /// How long the last capture of the state took, if there was one.
   std::optional<Duration> capture_took_;
   Instant started_at_{};  ///< When this node began its latest snapshot.
+  Duration last_took_{};  ///< The duration of the last snapshot that this node completed.
+  /// How long the state machine took for the entries after the newest snapshot, and for those of
+  /// them that the last capture covers.
+  Duration applied_for_{};
+  Duration captured_for_{};
 };
 
 }  // namespace raft::replica

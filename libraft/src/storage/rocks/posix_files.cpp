@@ -58,7 +58,7 @@ Error reread_error(int error_number, const std::string& path) {
 // Writes a file back while it grows, in windows: one is being written while the next one fills.
 class WriteBack {
  public:
-  Result<void> grown(int file, const std::string& path, std::size_t bytes) {
+  Result<void> grown(int file, const std::string& path, std::size_t bytes, bool is_paced) {
     fresh_ += bytes;
     if (fresh_ < window_bytes) return {};
     // Waits for the previous window. An error counts as one of a sync, for the final sync would not
@@ -67,7 +67,8 @@ class WriteBack {
     if (::sync_file_range(file, 0, 0, flags) != 0 && (errno == EIO || errno == ENOSPC)) {
       return sync_error(errno, path);
     }
-    due_ = next_due(due_, std::exchange(fresh_, 0), Clock::now());
+    const std::size_t written = std::exchange(fresh_, 0);
+    due_ = is_paced ? next_due(due_, written, Clock::now()) : Clock::now();
     std::this_thread::sleep_until(due_);
     return {};
   }
@@ -91,10 +92,13 @@ class PosixWriter final : public FileSystem::Writer {
       if (written < 0) return posix_error(errno, "write", path_);
       const auto size = static_cast<std::size_t>(written);
       bytes.remove_prefix(size);
-      if (const auto grown = write_back_.grown(file_.get(), path_, size); !grown) return grown;
+      const auto grown = write_back_.grown(file_.get(), path_, size, is_paced_);
+      if (!grown) return grown;
     }
     return {};
   }
+
+  void set_paced(bool is_paced) override { is_paced_ = is_paced; }
 
   Result<void> sync() override {
     if (retried([&] { return ::fdatasync(file_.get()); }) != 0) return sync_error(errno, path_);
@@ -105,6 +109,7 @@ class PosixWriter final : public FileSystem::Writer {
   const FileDescriptor file_;
   const std::string path_;
   WriteBack write_back_;
+  bool is_paced_ = true;
 };
 
 struct CloseFolder {

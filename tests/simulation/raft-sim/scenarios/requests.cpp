@@ -42,7 +42,8 @@ Stage::Outcome read(Stage& stage, NodeId node, ReadLevel level) {
 
 /// Returns how long a comparison of states of this size may take at the run's rate of hashing.
 Duration comparison_time_max(const Stage& stage, std::uint64_t bytes) {
-  const milliseconds hashing(bytes * 1000 / stage.options.integrity.compare_bytes_per_second);
+  const std::size_t limit = stage.options.integrity.compare_bytes_per_second;
+  const milliseconds hashing(bytes * 1000 / (limit == 0 ? std::size_t{32} << 20 : limit));
   return stage.patience() + stage.options.tuning.snapshot_patience + hashing;
 }
 
