@@ -13,3 +13,9 @@ target_link_libraries(deleted-groups-bench PRIVATE libraft::raft libraft_flags)
 add_executable(typed-bench EXCLUDE_FROM_ALL typed_bench.cpp)
 target_include_directories(typed-bench PRIVATE ${PROJECT_SOURCE_DIR})
 target_link_libraries(typed-bench PRIVATE libraft::raft libraft_flags)
+
+add_executable(typed-sizes EXCLUDE_FROM_ALL typed_sizes.cpp)
+target_link_libraries(typed-sizes PRIVATE libraft::raft libraft_flags)
+
+add_executable(waiters-bench EXCLUDE_FROM_ALL waiters_bench.cpp)
+target_link_libraries(waiters-bench PRIVATE libraft::raft libraft_flags)
