@@ -7,6 +7,7 @@
 #include <map>
 #include <thread>
 
+#include <rocksdb/comparator.h>
 #include <rocksdb/perf_context.h>
 
 #include "map/rocks/map_database.hpp"
@@ -348,6 +349,29 @@ TEST_CASE("walks pass over an erased key about once, also beside writes", "[stor
   under.map->walk({"p"}, [&](BytesView, BytesView) { return ++visits > 0; });
   CHECK(visits == 50);
   CHECK(rocksdb::get_perf_context()->internal_delete_skipped_count < 2 * keys);
+}
+
+// Catches a batch of short walks and erasures whose time grows with the square of their number.
+TEST_CASE("a walk passes over no staged erasure beyond its prefix", "[storage][map]") {
+  struct CountingOrder final : rocksdb::Comparator {
+    const char* Name() const override { return "CountingOrder"; }
+    int Compare(const rocksdb::Slice& one, const rocksdb::Slice& other) const override {
+      ++comparisons;
+      return one.compare(other);
+    }
+    void FindShortestSeparator(std::string*, const rocksdb::Slice&) const override {}
+    void FindShortSuccessor(std::string*) const override {}
+    mutable int comparisons = 0;
+  } order;
+  const TemporaryFolder folder;
+  const auto database = storage::MapDatabase::open(folder / "kv", {}).value();
+  storage::StagedChanges staged;
+  staged.batch() = rocksdb::WriteBatchWithIndex(&order, 0, /*overwrite_key=*/true);
+  for (int key = 0; key < 4000; ++key) REQUIRE(staged.erase("aq" + std::to_string(key)).ok());
+  order.comparisons = 0;
+  CHECK_FALSE(storage::MapScan(*database, "a", {"p"}, nullptr, &staged).valid());
+  CHECK(order.comparisons > 0);
+  CHECK(order.comparisons < 400);
 }
 
 // Catches a queue whose front costs as much as all its earlier items.

@@ -728,7 +728,11 @@ MapScan::MapScan(const MapDatabase& database, BytesView generation, const Ordere
   options.fill_cache = staged != nullptr;
   // A replacement flushes its tombstones before the keys beneath them are read again.
   at_ = open_iterator(*db_, options, RangeTombstones::in_tables_only);
-  if (staged != nullptr) at_.reset(staged->batch().NewIteratorWithBase(at_.release()));
+  if (staged != nullptr) {
+    // Without the bound in `options`, the scan would pass over all staged erasures after its end.
+    at_.reset(
+        staged->batch().NewIteratorWithBase(db_->DefaultColumnFamily(), at_.release(), &options));
+  }
   if (search != nullptr) {
     at_->Seek(search->start());
     if (at_->status().ok()) search->found(at_->Valid() ? to_view(at_->key()) : end_);
@@ -762,7 +766,7 @@ void MapScan::seek(BytesView from) {
     looked_up_.reset();
     at_->Seek(to_slice(first));
   }
-  // The iterator shows staged keys beyond its bound, but no committed ones.
+  // The iterator may show a staged key beyond its bound, even an erased one, but no committed key.
   const BytesView next = looked_up_ || at_->Valid() ? full_key() : end_;
   if (status().ok()) staged_->gaps().add(from, std::min<BytesView>(next, end_));
 }
