@@ -26,6 +26,10 @@ Bucket parse_bucket(BytesView bytes) {
   return bucket;
 }
 
+bool is_ahead(BytesView key, BytesView prefix, BytesView position, bool is_included) {
+  return key.compare(position) >= (is_included ? 0 : 1) && key.starts_with(prefix);
+}
+
 }  // namespace
 
 void Watches::add(BytesView prefix, const Run& run) {
@@ -86,8 +90,7 @@ void Records::scan(BytesView prefix, BytesView position, bool is_included,
     if (key.size() < bucket_key_size) return visit(key, value);
     for (const auto& [rest, kept] : parse_bucket(value)) {
       const Bytes whole = Bytes(key).append(rest);
-      const bool is_wanted = whole.compare(position) >= (is_included ? 0 : 1);
-      if (is_wanted && whole.starts_with(prefix) && !visit(whole, kept)) return false;
+      if (is_ahead(whole, prefix, position, is_included) && !visit(whole, kept)) return false;
     }
     return true;
   };
@@ -103,8 +106,19 @@ void Records::scan(BytesView prefix, BytesView position, bool is_included,
   map_.walk(range, std::cref(unpack));
 }
 
+bool Records::may_have_changed(std::uint64_t since, BytesView prefix, BytesView position,
+                               bool is_included) const {
+  if (writes_ - since > latest_keys_.size()) return true;
+  for (; since < writes_; ++since) {
+    const Bytes& key = latest_keys_[since % latest_keys_.size()];
+    if (is_ahead(key, prefix, position, is_included)) return true;
+  }
+  return false;
+}
+
 void Records::write(BytesView key, std::optional<BytesView> value) {
   written_ += key.size() + value.value_or(BytesView()).size();
+  latest_keys_[writes_++ % latest_keys_.size()] = key;
   watches.touch(key);
   Bytes packed;
   if (key.size() >= bucket_key_size) {

@@ -36,6 +36,12 @@ class Records {
   void write(BytesView key, std::optional<BytesView> value);
   /// Grows with each write, by the size of its key and value.
   std::uint64_t written() const { return written_; }
+  /// The number of writes so far.
+  std::uint64_t writes() const { return writes_; }
+  /// Whether a write after the first `since` ones may have changed what scan() visits with the same
+  /// arguments. Only the latest writes are known, so after more of them the answer is yes.
+  bool may_have_changed(std::uint64_t since, BytesView prefix, BytesView position,
+                        bool is_included) const;
 
   /// Reads see only what is committed, and throw if the disk fails. Otherwise they see staged
   /// changes too, and the next commit reports the failure.
@@ -49,6 +55,8 @@ class Records {
   OrderedMap& map_;
   Bytes found_;
   std::uint64_t written_ = 0;
+  std::uint64_t writes_ = 0;
+  std::array<Bytes, 16> latest_keys_;  ///< A ring, indexed by the number of the write.
 };
 
 }  // namespace raft::typed

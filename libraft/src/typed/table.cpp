@@ -1,6 +1,7 @@
 #include <libraft/detail/table.hpp>
 
 #include <stdexcept>
+#include <utility>
 
 #include <libraft/bytes.hpp>
 #include "typed/store.hpp"
@@ -64,7 +65,7 @@ Cursor& Cursor::seek(const void* key, bool is_included) {
 }
 
 bool Cursor::next(void* key, void* value) {
-  if (page_written_ != table_->store_->records.written()) page_rows_ = 0;
+  if (page_writes_ != table_->store_->records.writes()) drop_outdated_page();
   if (page_rows_ == 0 || (page_used_ == page_.size() && !is_last_page_)) read_page();
   if (page_used_ == page_.size()) return false;
   util::Reader in(BytesView(page_).substr(page_used_));
@@ -72,7 +73,19 @@ bool Cursor::next(void* key, void* value) {
   is_included_ = false;
   table_->store_->decode_row(*table_->type_, position_, key, in.bytes(), value);
   page_used_ = page_.size() - in.remaining();
+  ++rows_returned_;
   return true;
+}
+
+// A short loop that writes seeks each row. The map on disk remembers the erased keys that a seek
+// has passed, while a page would read them again, and a small table may have very many.
+void Cursor::drop_outdated_page() {
+  const typed::Records& records = table_->store_->records;
+  const std::uint64_t since = std::exchange(page_writes_, records.writes());
+  if (rows_returned_ < page_rows_max ||
+      records.may_have_changed(since, prefix_, position_, is_included_)) {
+    page_rows_ = 0;
+  }
 }
 
 void Cursor::read_page() {
@@ -80,7 +93,6 @@ void Cursor::read_page() {
   page_.clear();
   page_used_ = 0;
   page_rows_ = page_rows_ == 0 ? 1 : std::min(4 * page_rows_, page_rows_max);
-  page_written_ = records.written();
   is_last_page_ = true;
   if (!position_.starts_with(prefix_)) return;
   std::size_t rows = 0;

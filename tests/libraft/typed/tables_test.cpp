@@ -27,6 +27,12 @@ struct Meddle {
   using Reply = std::vector<int>;
 };
 BOOST_DESCRIBE_STRUCT(Meddle, (), ())
+/// Visits the rows of the empty name. At each, it makes the writes that are listed for its number.
+struct Roam {
+  using Reply = Rows;
+  std::map<int, std::vector<Write>> writes;
+};
+BOOST_DESCRIBE_STRUCT(Roam, (), (writes))
 /// Sets the timers from `first` to `last`, or cancels them.
 struct Time {
   int first = 0;
@@ -39,7 +45,7 @@ BOOST_DESCRIBE_STRUCT(Demand, (), ())
 
 struct State {
   static constexpr std::uint32_t version = 1;
-  using Commands = raft::List<Write, Page, Meddle, Time, Demand>;
+  using Commands = raft::List<Write, Page, Meddle, Roam, Time, Demand>;
   raft::Table<Key, int> rows;
   raft::Timers<int> timers;
   raft::Table<bool, std::vector<int>> fired;
@@ -62,6 +68,16 @@ struct State {
       if (seen.back() != 10) continue;
       rows.erase({"", 11});
       rows.put({"", 1000}, 0);
+    }
+    return seen;
+  }
+  Rows apply(const Roam& roam) {
+    Rows seen;
+    for (const auto& [key, value] : rows.scan("")) {
+      seen.emplace_back(key, value);
+      const auto listed = roam.writes.find(std::get<1>(key));
+      if (listed == roam.writes.end()) continue;
+      for (const Write& write : listed->second) apply(write);
     }
     return seen;
   }
@@ -132,6 +148,42 @@ TEST_CASE("a loop over a table sees its own writes", "[typed][tables]") {
   CHECK(lab.execute(Meddle{}) == std::vector{0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 12, 1000});
   CHECK(lab.state().rows.scan("", 12).first(5).size() == 1);
   CHECK_THROWS_WITH(lab.execute(Demand{}), R"(the table rows has no key {"absent", 1})");
+}
+
+Rows expected(std::map<Key, int>& model, const Roam& roam) {
+  Rows seen;
+  for (auto at = model.begin(); at != model.end() && std::get<0>(at->first).empty();
+       at = model.upper_bound(seen.back().first)) {
+    seen.emplace_back(*at);
+    for (const Write& write : roam.writes.at(std::get<1>(at->first))) {
+      if (write.value) model[write.key] = *write.value;
+      if (!write.value) model.erase(write.key);
+    }
+  }
+  return seen;
+}
+
+// Only a long loop keeps its page after a write. Some steps write more keys than it can check.
+TEST_CASE("a long loop over a table sees its own writes", "[typed][tables]") {
+  constexpr int rows = 4000;
+  const Folder folder;
+  Lab<State> lab(GENERATE(false, true) ? folder.path() : "");
+  std::mt19937 random;
+  const auto below = [&](unsigned limit) { return static_cast<int>(random() % limit); };
+  std::map<Key, int> model;
+  Roam roam;
+  for (int number = 0; number < rows; ++number) {
+    if (below(4) != 0) lab.execute(Write{{"", number}, model[{"", number}] = 0});
+    std::vector<Write>& writes = roam.writes[number];
+    const auto add = [&](const char* name, int at) {
+      writes.push_back({{name, at}, below(2) == 0 ? std::nullopt : std::optional(number)});
+    };
+    if (below(8) == 0) add("", std::min(number + 1 + below(3), rows - 1));
+    for (int left = below(4) == 0 ? below(20) : 1; left > 0; --left) {
+      add(below(2) == 0 ? "" : "other", number - below(2));
+    }
+  }
+  CHECK((lab.execute(roam) == expected(model, roam)));
 }
 
 TEST_CASE("timers run in order, and can be moved and cancelled", "[typed][timers]") {
@@ -207,7 +259,7 @@ TEST_CASE("only a write to what a query has read makes it due", "[typed][watches
   CHECK(of_a.is_due());
 }
 
-/// A disk map whose reads or commits fail on demand.
+/// A disk map that counts its walks, and whose reads or commits fail on demand.
 class FailingMap final : public raft::DurableMap {
  public:
   explicit FailingMap(const std::string& folder) : map_(raft::open_disk_map(folder).value()) {}
@@ -232,7 +284,10 @@ class FailingMap final : public raft::DurableMap {
     return map_->put(key, value);
   }
   void erase(raft::BytesView key) override { map_->erase(key); }
-  void walk(const Range& range, const Visitor& visit) override { map_->walk(range, visit); }
+  void walk(const Range& range, const Visitor& visit) override {
+    ++walks;
+    map_->walk(range, visit);
+  }
   std::unique_ptr<View> view() override { return map_->view(); }
   std::unique_ptr<Replacement> replace() override { return map_->replace(); }
   raft::Result<std::vector<raft::MetaRecord>> load_meta() const override {
@@ -243,10 +298,26 @@ class FailingMap final : public raft::DurableMap {
 
   bool is_damaged = false;
   bool is_full = false;
+  int walks = 0;
 
  private:
   const std::unique_ptr<raft::DurableMap> map_;
 };
+
+// On disk, a walk costs as much as dozens of rows.
+TEST_CASE("a long loop that changes each row reads in pages", "[typed][tables]") {
+  const Folder folder;
+  auto map = std::make_unique<FailingMap>(folder.path());
+  const FailingMap& disk = *map;
+  Lab<State> lab(std::move(map));
+  Roam roam;
+  for (int number = 0; number < 3000; ++number) {
+    lab.execute(Write{{"", number}, 0});
+    roam.writes[number] = {{{"", number}, 1}, {{"index", number}, 0}};
+  }
+  CHECK(lab.execute(roam).size() == 3000);
+  CHECK(disk.walks < 300);
+}
 
 TEST_CASE("a query that runs while the disk is full is due after the commit", "[typed][watches]") {
   const Folder folder;

@@ -63,7 +63,8 @@ class TableBase {
   const TableType* type_ = nullptr;
 };
 
-/// A position in a table. It reads ahead in growing pages, and drops a page after any write.
+/// A position in a table. It reads ahead in growing pages, and drops a page that a write may have
+/// outdated.
 class Cursor {
  public:
   Cursor(const TableBase& table, std::initializer_list<const void*> leading);
@@ -73,6 +74,7 @@ class Cursor {
   bool next(void* key, void* value);
 
  private:
+  void drop_outdated_page();
   void read_page();
 
   const TableBase* table_;
@@ -84,7 +86,8 @@ class Cursor {
   std::size_t page_used_ = 0;
   std::size_t page_rows_ = 0;  ///< How many rows were asked for.
   bool is_last_page_ = false;
-  std::uint64_t page_written_ = 0;  ///< Records::written() when the page was read.
+  std::uint64_t page_writes_ = 0;  ///< Records::writes() when the page was last known to be valid.
+  std::uint64_t rows_returned_ = 0;
 };
 
 }  // namespace raft::detail
