@@ -1,6 +1,7 @@
 // Reading and deleting many keys: pages of a list, several by name, all under a prefix.
 #include <algorithm>
 #include <boost/algorithm/hex.hpp>
+#include <cstdlib>
 #include <iterator>
 
 #include "kvserver/api/handlers.hpp"
@@ -14,6 +15,7 @@ using Shown = Listing::Shown;
 
 // Others do not have to wait for long while so many keys are counted.
 constexpr std::size_t counted_max = 50'000;
+constexpr std::string_view values_type = "application/vnd.kvserver.values";
 
 void append_lifetime(std::string& text, LogTime expires, bool is_pinned, LogTime now) {
   if (expires != LogTime{}) append_number(text, "ttl", seconds_of(left_until(expires, now)));
@@ -80,6 +82,41 @@ Answer show(Service& service, const Call& call, Job& job, const Listing& listing
   co_return response;
 }
 
+// body := length (" " length)* "\n" value*
+// An absent key has the length -1, and no value.
+Answer show_values(const Call& call, Job& job, const Listing& listing) {
+  Response response;
+  response.content_type = values_type;
+  std::string& body = response.body;
+  std::size_t bytes = 0;
+  for (const std::optional<Item>& item : listing.items) {
+    body.append(item ? std::to_string(item->value.size()) : "-1").push_back(' ');
+    if (item) bytes += item->value.size();
+  }
+  body.back() = '\n';
+  body.reserve(body.size() + bytes);
+  for (const std::optional<Item>& item : listing.items) {
+    if (!item) continue;
+    body.append(item->value);
+    if (job.spend(item->value.size())) co_await job.turn();
+  }
+  add_freshness(response, call.access);
+  response.charge = job.count_reply();
+  co_return response;
+}
+
+// Returns the weight that the header Accept gives to a media type (RFC 9110 12.4.2), or 0 if it
+// does not name the type.
+double weight_of(std::string_view type, const RequestHeaders& headers) {
+  for (const std::string_view range : input::list(headers.accept.value_or(""))) {
+    const std::string text = input::word(range);
+    if (input::trim(std::string_view(text).substr(0, text.find(';'))) != type) continue;
+    const std::size_t weight = text.find("q=");
+    return weight == text.npos ? 1 : std::strtod(text.c_str() + weight + 2, nullptr);
+  }
+  return 0;
+}
+
 Answer get_several(Service& service, Call& call, Job& job) {
   std::vector<Bytes> keys;
   for (const auto& [name, value] : call.query.parameters()) {
@@ -91,7 +128,13 @@ Answer get_several(Service& service, Call& call, Job& job) {
     }
   }
   const Listing listing = co_await service.cache().get(call.reading(), job, std::move(keys));
-  co_return co_await show(service, call, job, listing);
+  const RequestHeaders& headers = call.request.headers;
+  Answer shown = weight_of(values_type, headers) > weight_of(json_type, headers)
+                     ? show_values(call, job, listing)
+                     : show(service, call, job, listing);
+  Response response = co_await std::move(shown);
+  response.add("Vary", "Accept");
+  co_return response;
 }
 
 }  // namespace

@@ -133,6 +133,10 @@ bool reads_one_key(const Route& route) {
   return route.path.ends_with("{key}") && route.right == Right::read;
 }
 
+bool reads_many_keys(const Route& route) {
+  return route.path == "/v1/kv" && route.right == Right::read;
+}
+
 json::array parameters_of(const Route& route) {
   json::array list;
   if (const std::size_t brace = route.path.find('{'); brace != std::string_view::npos) {
@@ -164,7 +168,7 @@ json::array parameters_of(const Route& route) {
         "the key if it is absent";
     list.push_back(parameter({"Prefer", preferences}, "header"));
   }
-  if (route.path == "/v1/kv" && route.right == Right::read) {
+  if (reads_many_keys(route)) {
     list.push_back(
         parameter({"Prefer", "`cancel-claims`: first ends the claims under the prefix"}, "header"));
   }
@@ -189,6 +193,14 @@ json::object preferred_headers() {
   return headers;
 }
 
+// This is no entry of `content`, since generated clients would then type each list as JSON or
+// bytes.
+constexpr char binary_values[] =
+    "success. With `key` and `Accept: application/vnd.kvserver.values`, the body has that type "
+    "instead: a line with the decimal length of each value, or `-1` for an absent key, separated "
+    "by spaces and ended by a line feed, and then the bytes of the values, in the order of the "
+    "keys";
+
 json::object responses_of(const Route& route, bool is_head) {
   json::object headers = reads_one_key(route) ? preferred_headers() : json::object();
   headers["X-Raft-Index"] = object_with_one("schema", schema_of("integer"));
@@ -202,6 +214,7 @@ json::object responses_of(const Route& route, bool is_head) {
   for (const std::string& status : words(route.statuses)) {
     json::object response = object_with_one("headers", headers);
     response["description"] = status == "304" ? "not modified" : "success";
+    if (reads_many_keys(route)) response["description"] = binary_values;
     if (!route.gives.empty() && status != "304" && !is_head) {
       response["content"] = content_of_body(route.gives);
     }

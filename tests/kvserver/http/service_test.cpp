@@ -104,6 +104,49 @@ TEST_CASE("several keys are read at once", "[http][service]") {
   CHECK(f.cache.facts().misses == 1);
 }
 
+TEST_CASE("several keys are read as lengths and bytes", "[http][service]") {
+  Fixture f;
+  const std::string odd("\xff\0\n 1", 5);
+  const std::string large(100'000, '"');
+  f.backend.put("odd", odd);
+  f.backend.put("empty", "");
+  f.backend.put("large", large);
+  Request request{Method::get, "/v1/kv?key=odd&key=none&key=empty&key=large&key=odd", {}, {}};
+  request.headers.accept = "application/vnd.kvserver.values";
+  const Response response = f.serve(request);
+  CHECK(response.content_type == "application/vnd.kvserver.values");
+  CHECK(response.body == "5 -1 0 100000 5\n" + odd + large + odd);
+  CHECK(header(response, "X-KV-Applied-Index") == "43");
+  CHECK(response.charge != nullptr);
+  request.target = "/v1/kv?key=none";
+  CHECK(f.serve(request).body == "-1\n");
+  request.target = "/v1/kv?prefix=odd";
+  CHECK(f.serve(request).content_type == json_type);
+  request.target = "/v1/kv?key=odd&key=";
+  CHECK(f.serve(request).content_type == problem_json);
+}
+
+TEST_CASE("several keys are read as JSON unless Accept prefers bytes", "[http][service]") {
+  Fixture f;
+  const auto is_binary = [&](std::optional<std::string_view> accept) {
+    Request request{Method::get, "/v1/kv?key=a&key=b", {}, {}};
+    request.headers.accept = accept;
+    const Response response = f.serve(request);
+    CHECK(header(response, "Vary") == "Accept");
+    return response.content_type != json_type;
+  };
+  CHECK(is_binary("text/plain, Application/Vnd.Kvserver.Values ; Q=0.5"));
+  CHECK(is_binary("application/json;q=0.9, application/vnd.kvserver.values, */*"));
+  CHECK_FALSE(is_binary(std::nullopt));
+  for (const char* accept :
+       {"", ",;", "*/*", "application/*", "application/vnd.kvserver.values2",
+        "application/vnd.kvserver.values;q=0", "application/vnd.kvserver.values;q=",
+        "application/vnd.kvserver.values, application/json"}) {
+    INFO(accept);
+    CHECK_FALSE(is_binary(accept));
+  }
+}
+
 TEST_CASE("a batch does all or nothing and says why not", "[http][service][batch]") {
   Fixture f;
   f.backend.put("a", "1");

@@ -79,6 +79,15 @@ def keys_arrive_unchanged(nginx: Nginx) -> None:
             expect(found == value + b"\n", f"{key!r} under {prefix!r} has {found!r}")
 
 
+def accept_chooses_the_format_of_several_values(nginx: Nginx) -> None:
+    nginx.call("PUT", "/v1/kv/one", b"\xff\n")
+    for prefix in ("", "/kv"):
+        target = f"{prefix}/v1/kv?key=one&key=absent"
+        reply = nginx.attempt("GET", target, headers={"Accept": "application/vnd.kvserver.values"})
+        expect(reply == (200, b"2 -1\n\xff\n"), reply)
+        expect(b'"value_base64":"/wo="' in nginx.call("GET", target), "the default is not JSON")
+
+
 def a_body_above_the_default_limit_of_nginx_passes(nginx: Nginx) -> None:
     nginx.call("POST", "/v1/batch", b'[{"op":"put","key":"a","value":"1"}' + b" " * 2**20 + b"]")
 
@@ -127,6 +136,7 @@ def main() -> int | str:
         cluster.found()
         nginx = Nginx(cluster)
         failed = run_cases([keys_arrive_unchanged, a_body_above_the_default_limit_of_nginx_passes,
+                            accept_chooses_the_format_of_several_values,
                             the_nodes_still_judge_the_host_name,
                             no_call_fails_during_a_rolling_restart], nginx)
         if failed:
