@@ -88,6 +88,42 @@ inline std::optional<std::string> bytes_in(const Json& json, const std::string& 
   return bytes;
 }
 
+// The values of a read of several keys. The functions below return none for a malformed body.
+using Values = std::vector<std::optional<std::string>>;
+
+// The body has a line of lengths, with -1 for an absent key, and then the bytes of the values.
+inline Values binary_values(std::string_view body) {
+  const std::size_t line_end = body.find('\n');
+  if (line_end == body.npos) return {};
+  std::string_view bytes = body.substr(line_end + 1);
+  Values values;
+  for (std::size_t at = 0; at <= line_end;) {
+    const std::string_view word = body.substr(at, std::min(body.find(' ', at), line_end) - at);
+    at += word.size() + 1;
+    values.emplace_back();
+    if (word == "-1") continue;
+    std::size_t size = 0;
+    const auto [end, error] = std::from_chars(word.data(), word.data() + word.size(), size);
+    if (error != std::errc() || end != word.data() + word.size() || size > bytes.size()) return {};
+    values.back().emplace(bytes.substr(0, size));
+    bytes.remove_prefix(size);
+  }
+  if (!bytes.empty()) return {};
+  return values;
+}
+
+inline Values json_values(const std::string& body) try {
+  const Json page = parse_json(body);
+  Values values;
+  for (const auto& [unnamed, item] : page.get_child("items")) {
+    values.push_back(bytes_in(item, "value"));
+    if (!values.back() && item.data() != "null") return {};
+  }
+  return values;
+} catch (const boost::property_tree::ptree_error&) {
+  return {};
+}
+
 inline std::string trimmed(std::string text) {
   text.erase(text.find_last_not_of(" \t\r\n") + 1);
   return text.erase(0, text.find_first_not_of(" \t\r\n"));
@@ -740,7 +776,7 @@ class Cache {
       }
       if (count < 2) {
         values.push_back(get(keys[values.size()]));
-      } else if (!append_values(query.substr(1), values)) {
+      } else if (!append_values(query.substr(1), count, values)) {
         keys_max = count / 2;
         continue;
       }
@@ -1056,13 +1092,21 @@ class Cache {
     }
   };
 
-  // Appends the values of the query's keys. Returns false if they are too many for one request.
-  bool append_values(const std::string& query, std::vector<std::optional<std::string>>& values) {
+  // Appends the values of the query's `count` keys. Returns false if they are too many for one
+  // request.
+  bool append_values(const std::string& query, std::size_t count, cache_detail::Values& values) {
     try {
-      const Json page = cache_detail::parse_json(request({Verb::get, "/v1/kv", query}).body());
-      for (const auto& [unnamed, item] : page.get_child("items")) {
-        values.push_back(cache_detail::bytes_in(item, "value"));
+      Call call{Verb::get, "/v1/kv", query};
+      call.headers.emplace_back("Accept", "application/vnd.kvserver.values");
+      const std::string body = std::move(request(call).body());
+      // A server of 0.14.0 ignores the header Accept.
+      cache_detail::Values part = has_prefix(body, "{") ? cache_detail::json_values(body)
+                                                        : cache_detail::binary_values(body);
+      if (part.size() != count) {
+        throw local_error("the response for " + std::to_string(count) +
+                          " keys is truncated or malformed");
       }
+      std::move(part.begin(), part.end(), std::back_inserter(values));
       return true;
     } catch (const Error& error) {
       if (error.status != 413 && error.status != 414) throw;

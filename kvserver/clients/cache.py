@@ -50,6 +50,8 @@ _FILL_CLAIMS_MAX = 3  # A waiter that has seen so many, with deletions between, 
 _X509_V_FLAG_PARTIAL_CHAIN = 0x80000  # The module ssl names it only from Python 3.10 on.
 _PLAIN_PATH = re.compile(r"[\w.~/:-]*", re.ASCII)  # Of these, `quote` changes only the colon.
 _UNRESERVED = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789_.~-"
+_VALUES_TYPE = "application/vnd.kvserver.values"
+_LENGTHS = re.compile(rb"(?:-1|\d+)(?: (?:-1|\d+))*\n")
 _USUAL_REPLY = re.compile(rb"HTTP/1\.1 (20[014]|404|412) .*\n(?=Server: kvserver\r\n"
                           rb"(?:(?:\w.*\n)*?Content-Length: (\d+)\r\n)?)")
 
@@ -208,6 +210,20 @@ def _field(document: Mapping[str, Any], name: str) -> bytes | None:
     return None if encoded is None else binascii.a2b_base64(encoded)
 
 
+def _values_in(body: bytes) -> list[bytes | None]:
+    """Returns the values of a read of several keys, or no values if their lengths are wrong."""
+    if line := _LENGTHS.match(body):
+        sizes = list(map(int, line[0].split()))
+        if line.end() + sum(sizes) + sizes.count(-1) != len(body):
+            return []
+        reader = io.BytesIO(body)
+        reader.seek(line.end())
+        return [None if size < 0 else reader.read(size) for size in sizes]
+    items = json.loads(body)["items"]  # A server of 0.14.0 ignores the header Accept.
+    values = [None if item is None else _field(item, "value") for item in items]
+    return values if values.count(None) == items.count(None) else []
+
+
 def _change_index(response: Response) -> int:
     return int(response.headers["ETag"].strip('W/"'))
 
@@ -310,6 +326,8 @@ def _take_headers(query: dict[str, object]) -> dict[str, str]:
         headers["If-Match"] = str(query.pop("cas"))
     if "prefer" in query:
         headers["Prefer"] = str(query.pop("prefer"))
+    if "accept" in query:
+        headers["Accept"] = str(query.pop("accept"))
     return headers
 
 
@@ -498,8 +516,8 @@ def _usual_head(method: str, url: SplitResult, target: str, length: int,
     """Returns None for a request that needs http.client's checks and conversions."""
     lines = f"Content-Length: {length}\r\n" if length or method != "GET" else ""
     for name, value in headers.items():
-        if (name not in ("Authorization", "Idempotency-Key", "Prefer") or type(value) is not str
-                or not value.isprintable()):
+        if (name not in ("Accept", "Authorization", "Idempotency-Key", "Prefer")
+                or type(value) is not str or not value.isprintable()):
             return None
         lines += f"{name}: {value}\r\n"
     head = (f"{method} {url.path}{target} HTTP/1.1\r\nHost: {url.netloc}\r\n"
@@ -1114,13 +1132,17 @@ class Cache:
         if len(keys) == 1:
             return [self.get(keys[0])]
         try:
-            page = json.loads(self._check(self.send("GET", "kv", key=keys)).value)
+            body = self._check(self.send("GET", "kv", key=keys, accept=_VALUES_TYPE)).value
         except RequestFailed as error:
             if error.status not in (413, 414):
                 raise
             half = len(keys) // 2
             return self._get_part(keys[:half]) + self._get_part(keys[half:])
-        return [item and _field(item, "value") for item in page["items"]]
+        with contextlib.suppress(ValueError, LookupError, TypeError, AttributeError):
+            if len(values := _values_in(body)) == len(keys):
+                return values
+        cause = ValueError(f"the response for {len(keys)} keys is truncated or malformed")
+        raise _failure(self.nodes[0], cause, "no")
 
     def _pages(self, prefix: Key, prefer: str | None = None, **query: Any) -> Iterator[Listing]:
         """Only the first request has the preference."""

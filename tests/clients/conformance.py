@@ -130,6 +130,46 @@ def many_keys_are_read_without_a_write(client: Client) -> None:
          [*[large] * 17, b""])
 
 
+@needs("many")
+def many_values_arrive_in_both_formats(client: Client) -> None:
+    def ignore_accept(exchange: Exchange) -> None:  # As a server of 0.14.0 does.
+        del exchange.headers["Accept"]
+        exchange.relay()
+
+    values = [b"{", b"", bytes(range(256)) * 100, b"1 -1\n", "Köln".encode()]
+    for number, value in enumerate(values):
+        same(client("set", b"%d" % number, value, None), [])
+    keys = [client.prefix + b"%d" % number for number in range(len(values) + 1)]
+    with Front(client.node) as new, Front(client.node, ignore_accept) as old:
+        for front in (new, old):
+            client.open(front.url, timeout=PATIENCE)
+            same(client.ask("many", *keys), [*values, None])
+        same(new.requests[0].headers["Accept"], "application/vnd.kvserver.values")
+
+
+@needs("many")
+def a_malformed_reply_for_many_keys_is_no_value(client: Client) -> None:
+    """The HTTP message is intact, as when a proxy has passed on a part of the body."""
+    binary, text = b"2 -1 1\nabc", b'{"items":[{"value":"ab"},null,{"value_base64":"Yw=="}]}'
+    cut = [whole[:length] for whole in (binary, text) for length in range(len(whole))]
+    lines = [b"2 1", b"2 -1 1 0", b"2 -1 1 -1", b"2 -1 0", b"2 -1 2", b"2 -2 1", b"4 -2 1",
+             b"2 -0 1", b"2 -01 1", b"2 - 1", b"2  1", b"2  -1 1", b" 2 -1 1", b"2 -1 1 ",
+             b"2\t-1 1", b"2 -1 1\r", b"+2 -1 1", b"2.0 -1 1", b"0x2 -1 1", b"0_2 -1 1", b"2 x 1",
+             b"", b"%d -1 1" % (2**32 + 2), b"%d 0 4" % (2**64 - 1), b"%d -1 1" % (2**64 + 2),
+             b"9" * 5000 + b" -1 1"]
+    items = [b"null", b"[null,null]", b"[null,null,null,null]", b"[null,{},null]", b"[null,1,null]"]
+    wrong = [*cut, *(line + b"\nabc" for line in lines), *(b'{"items":%s}' % each for each in items),
+             binary + b"\n", b"{}", b"[]", b"<html>\n</html>"]
+    with Front(client.node, lambda exchange: exchange.answer(200, body)) as front:
+        client.open(front.url, patience=0, timeout=PATIENCE)
+        for body in wrong:
+            answer = client.ask("many", b"a", b"b", b"c")
+            expect(isinstance(answer, Failure), f"{body!r:.99} gives {answer}")
+            fails(answer, 0, None, "no", b"3 keys is truncated or malformed")
+        for body in (binary, text):
+            same(client.ask("many", b"a", b"b", b"c"), [b"ab", None, b"c"])
+
+
 @needs("remove", "clear")
 def deletions_say_what_they_found(client: Client) -> None:
     put_keys(client, 330)
@@ -496,6 +536,7 @@ CASES: list[Case] = [
     values_arrive_unchanged, odd_keys_arrive_unchanged, counters_and_lifetimes,
     compare_and_swap_and_touch, batches_are_atomic, lists_have_all_pages,
     many_keys_are_read_without_a_write, deletions_say_what_they_found, the_time_to_live_can_be_read,
+    many_values_arrive_in_both_formats, a_malformed_reply_for_many_keys_is_no_value,
     a_watch_resumes_where_it_was_cut, a_watch_reports_a_gap_and_continues,
     settings_come_from_the_environment, the_variables_for_proxies_are_ignored,
     a_list_of_nodes_may_end_in_a_carriage_return, a_token_file_may_be_rewritten,
