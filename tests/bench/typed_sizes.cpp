@@ -83,7 +83,7 @@ class Subject {
  public:
   virtual ~Subject() = default;
   virtual void run(const Work& work) = 0;
-  virtual Document swap(const Swap& swap) = 0;
+  virtual Document exchange(const Swap& swap) = 0;
   /// Returns whether a timer is left.
   virtual bool run_timers() = 0;
 };
@@ -95,7 +95,7 @@ class Typed final : public Subject {
   explicit Typed(const Folder&... folder) : machine_(folder...) {}
 
   void run(const Work& work) override { execute(work); }
-  Document swap(const Swap& swap) override { return execute(swap); }
+  Document exchange(const Swap& swap) override { return execute(swap); }
   bool run_timers() override {
     machine_.on_time(entry({}, std::chrono::hours(1)));
     return commit();
@@ -147,7 +147,7 @@ class ByHand final : public Subject {
     }
     commit();
   }
-  Document swap(const Swap& swap) override {
+  Document exchange(const Swap& swap) override {
     const Bytes command = encode(swap.document);
     const Bytes reply = encode(decode(map_->find("v").value_or(encode({}))));
     map_->put("v", encode(decode(command))).value();
@@ -242,7 +242,7 @@ Step swap_with(List Document::*list, typename List::value_type element) {
   return [list, element](Subject& subject, Number count) {
     Swap swap;
     (swap.document.*list).assign(count, element);
-    subject.swap(swap);
+    subject.exchange(swap);
   };
 }
 
