@@ -9,7 +9,7 @@ ROOT = Path(__file__).resolve().parents[3]
 HEADERS = ROOT / "libraft/include/libraft"
 # The page lists the calls of these headers, and only names the others.
 LISTED = ("server", "node", "options", "offline", "file_snapshot", "session_pool", "sim",
-          "metrics")
+          "metrics", "crc32c")
 # These calls still work, but the manual teaches another way.
 UNLISTED = {"execute_at_version"}
 FREE = "Functions"  # The section of what belongs to no class.
