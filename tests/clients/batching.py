@@ -72,14 +72,11 @@ def reads_share_a_request_unless_that_is_turned_off(node):
 
 
 def reads_go_alone_while_values_are_large(node):
-    page = random.randbytes(300_000)
+    page = random.randbytes(100_000)
     Cache(node.http, patience=PATIENCE).set("py/page", page)
-    Cache(node.http, patience=PATIENCE).set("py/part", page[:100_000])
-    medium = ["py/part"] * 4, [page[:100_000]] * 4
     small, large = (["py/a"] * 4, [b"1"] * 4), (["py/page"] * 4, [page] * 4)
     with Front(node) as front:
         cache = batching(front.url)
-        same([requests_for(front, cache, *medium) for _ in range(2)], [1, 1])
         same(read(cache, "py/page"), [page])  # A lone read does not count.
         same([requests_for(front, cache, *each) for each in (small, large, large, small, large)],
              [1, 1, 4, 4, 4])

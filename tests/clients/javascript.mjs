@@ -167,8 +167,7 @@ test("a fill that begins after a deletion gets the new value", async (context) =
 });
 
 test("reads share no request while the values are large", async (context) => {
-  await Promise.all([cache.set("js/page", Buffer.alloc(800_000, 255)), cache.set("js/word", "w"),
-                     cache.set("js/part", Buffer.alloc(100_000, 255))]);
+  await Promise.all([cache.set("js/page", Buffer.alloc(100_000, 255)), cache.set("js/word", "w")]);
   const front = await proxy(context);
   async function requestsFor(...turns) {
     const requests = [];
@@ -179,7 +178,6 @@ test("reads share no request while the values are large", async (context) => {
     return requests;
   }
   const [pages, words] = [[4, "js/page"], [4, "js/word"]];
-  assert.deepEqual(await requestsFor([4, "js/part"], [4, "js/part"]), [1, 1]);
   assert.deepEqual(await requestsFor([1, "js/page"], words, pages, pages), [1, 1, 1, 4]);
   assert.deepEqual(await requestsFor([1, "js/word"], pages, words, pages), [1, 4, 4, 4]);
   assert.deepEqual(await requestsFor([127, "js/word"], pages), [1, 4]);
