@@ -10,7 +10,8 @@ x-node: &node
   environment:
     KVSERVER_MEMBERS: 1=node1:7000,2=node2:7000,3=node3:7000
     KVSERVER_JOIN: node1:6000,node2:6000,node3:6000
-    KVSERVER_STOP_BUDGET: 2m  # Keep it 30 s below stop_grace_period.
+    # Keep this 30 s below stop_grace_period.
+    KVSERVER_STOP_BUDGET: 2m
   # Docker's restart policy cannot exclude exit codes, and a node that has exited on damaged or
   # newer data (74, 76) must stay down.
   restart: "no"
