@@ -180,6 +180,9 @@ TEST_CASE("the key-value store survives whole clusters under faults", "[sim][kv]
   CHECK(campaign.versions == std::set<std::uint32_t>{1, 2, 3, 4, 5, 6});
   CHECK(campaign.wakings > 0);
   CHECK(campaign.pins > 50);
+  // Only the seeds that rise to version 5 can reach this, and few of them do.
+  for (std::uint64_t seed = 61; seed <= 2000 && !campaign.has_kept_promise; seed += 5)
+    campaign.run(seed, StoreKind::memory, options());
   CHECK(campaign.has_kept_promise);
 }
 
