@@ -238,7 +238,7 @@ void run_all_timers(Subject& subject, Number) {
   }
 }
 template <class List>
-Step swap_with(List Document::*list, typename List::value_type element) {
+Step swap_with(List Document::*list, const typename List::value_type& element) {
   return [list, element](Subject& subject, Number count) {
     Swap swap;
     (swap.document.*list).assign(count, element);

@@ -158,7 +158,8 @@ def a_malformed_reply_for_many_keys_is_no_value(client: Client) -> None:
              b"", b"%d -1 1" % (2**32 + 2), b"%d 0 4" % (2**64 - 1), b"%d -1 1" % (2**64 + 2),
              b"9" * 5000 + b" -1 1"]
     items = [b"null", b"[null,null]", b"[null,null,null,null]", b"[null,{},null]", b"[null,1,null]"]
-    wrong = [*cut, *(line + b"\nabc" for line in lines), *(b'{"items":%s}' % each for each in items),
+    wrong = [*cut, *(line + b"\nabc" for line in lines),
+             *(b'{"items":%s}' % each for each in items),
              binary + b"\n", b"{}", b"[]", b"<html>\n</html>"]
     with Front(client.node, lambda exchange: exchange.answer(200, body)) as front:
         client.open(front.url, patience=0, timeout=PATIENCE)
