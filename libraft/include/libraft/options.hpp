@@ -87,8 +87,8 @@ struct Integrity {
   bool compare = false;
   /// By the log's clock. 0: only on Group::async_compare().
   Duration compare_every = std::chrono::hours(1);
-  /// The most that a comparison reads. 0: it works for a quarter of the time, or for as long as
-  /// 16 MiB a second need.
+  /// Limits how fast a comparison reads the state. With 0, it works for a quarter of the time, and
+  /// pauses less if it would otherwise read under 16 MiB a second.
   std::size_t compare_bytes_per_second = 0;
   /// A replica whose state differs, is damaged, or is missing at the start, refuses requests with
   /// `healing` until it has restored the snapshot of a sound peer. It still votes and stores the

@@ -110,8 +110,8 @@ class Driver {
   virtual Instant now() = 0;
   /// The wall clock, since 1970. It may be unset, wrong, or step. Any thread.
   virtual Duration date() { return {}; }
-  /// For comparisons since Feature::quick_digests. All nodes of a cluster must give the same kind.
-  /// Null: they go on with FNV-1a, as the simulator's do, which links no library.
+  /// Returns the hash for comparisons since Feature::quick_digests. It must be the same on all
+  /// nodes. The simulator links no OpenSSL, so it returns null, which selects FNV-1a.
   virtual std::unique_ptr<Hash> quick_hash() { return nullptr; }
   /// Asks for one more turn of the group, after the present one.
   virtual void wake(GroupId group) = 0;
