@@ -116,7 +116,8 @@ void check_marks(Ghost& ghost, const WatchedNode& node, const Sight& now) {
 
 void check_commit_is_prompt(Ghost& ghost, const WatchedNode& node, const Sight& now) {
   const core::Leader* leader = node.core->leader_state();
-  if (leader == nullptr) return;
+  // The answers of a copied directory count later, at a tick.
+  if (leader == nullptr || leader->has_heard_of_copy) return;
   const Index next = std::max(now.commit.next(), now.term_start);
   if (next > node.log.last_index()) return;
   const auto holds = [&](NodeId id) {

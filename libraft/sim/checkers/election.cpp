@@ -108,7 +108,7 @@ bool is_answered(const WatchedNode& node, const Sight& now) {
 void check_stepping_down(Ghost& ghost, const WatchedNode& node, const Sight& now) {
   const core::Core& core = *node.core;
   if (core.removed() || !core.membership().membership->is_voter(node.id)) return;
-  if (is_answered(node, now)) {
+  if (is_answered(node, now) && !node.seen.hears_copy) {
     ghost.report.violated("E12", node_name(node.id) + " gives up term " + to_string(now.term) +
                                      " although a majority answers it");
   }

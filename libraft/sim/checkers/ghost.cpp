@@ -17,6 +17,7 @@ Sight look_at(const core::Core& core) {
   sight.contact = core.last_leader_contact();
   if (const core::Leader* leader = core.leader_state()) {
     sight.term_start = leader->term_start;
+    for (const auto& [id, peer] : leader->peers) sight.hears_copy |= peer.health.is_copied;
     sight.begun = leader->reads.newest();
     sight.confirmed = sight.begun;
     if (const auto oldest = leader->reads.under_way()) sight.confirmed = {oldest->number.value - 1};

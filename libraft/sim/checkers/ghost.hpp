@@ -29,12 +29,13 @@ struct Sight {
   Index commit;
   Index applied;
   Index handed_out;
-  Instant clock{};      ///< The latest that it was told.
-  Instant deadline{};   ///< For its next election.
-  Instant contact{};    ///< With its leader; Core::stood_still() moves both by as much.
-  Index term_start;     ///< Of a leader: its no-op.
-  ReadRound begun;      ///< Of a leader: the newest read round,
-  ReadRound confirmed;  ///< and the newest of those that ended well.
+  Instant clock{};          ///< The latest that it was told.
+  Instant deadline{};       ///< For its next election.
+  Instant contact{};        ///< With its leader; Core::stood_still() moves both by as much.
+  Index term_start;         ///< Of a leader: its no-op.
+  ReadRound begun;          ///< Of a leader: the newest read round,
+  ReadRound confirmed;      ///< and the newest of those that ended well.
+  bool hears_copy = false;  ///< A leader has a peer that says that its directory is a copy.
 
   bool leads() const { return role == RoleNow::leader; }
 };

@@ -76,6 +76,11 @@ void Core::tick(Instant now) {
   dirty_ = true;
   if (!is_leader()) return election_timeout();
   check_quorum();
+  if (is_leader() && leading()->has_heard_of_copy) {
+    // The earlier answers of a copy count from the moment that it is confirmed.
+    confirm_read_round();
+    advance_commit();
+  }
   if (!is_leader()) return;
   hand_over_if_troubled();
   check_transfer();

@@ -128,6 +128,8 @@ void Core::campaign_for_pre_votes() {
   PreCandidate next{{{options_.id, true}}, now_};
   if (const auto* asking = std::get_if<PreCandidate>(&role_)) next.since = asking->since;
   if (const Candidate* open = candidacy()) next.undecided = *open;
+  if (is_copied_) next.copies.insert(options_.id);
+  vote_answers_.add(options_.id, is_copied_, now_);
   role_ = std::move(next);
   // A leader whose connection broke may reconnect, but the next pre-votes do not wait for it.
   if (leader_lost_) {
@@ -149,6 +151,8 @@ void Core::campaign(bool forced) {
   const Instant next_asked =
       now_ + 2 * timeout + 2 * std::min(round_trip, round_trip_max * timeout);
   role_ = Candidate{{}, round_trip >= timeout ? next_asked : Instant{}};
+  if (is_copied_) campaigning()->copies.insert(options_.id);
+  vote_answers_.add(options_.id, is_copied_, now_);
   leader_ = NodeId{};
   reset_election_timer();
   // Nodes that lost their leader together may split the votes: the first retries come sooner than a
@@ -170,7 +174,7 @@ void Core::ask_for_votes(Request request) {
 void Core::count_pre_votes() {
   const auto* candidate = std::get_if<PreCandidate>(&role_);
   if (candidate == nullptr) return;
-  switch (tally(*membership().membership, candidate->votes)) {
+  switch (tally(*membership().membership, candidate->votes, candidate->copies)) {
     case Verdict::won:
       campaign(false);
       return;
@@ -203,7 +207,7 @@ void Core::count_votes() {
   if (durable_hard_.term == hard_.term && durable_hard_.vote == options_.id) {
     candidate->votes[options_.id] = true;
   }
-  switch (tally(*membership().membership, candidate->votes)) {
+  switch (tally(*membership().membership, candidate->votes, candidate->copies)) {
     case Verdict::won:
       become_leader();
       return;
@@ -220,6 +224,8 @@ void Core::become_leader() {
   note(NoteKind::became_leader, {}, log_.last_index());
   leader_ = options_.id;
   leader_lost_ = false;
+  is_copied_ = false;  // The election has shown that its log is complete.
+  vote_answers_.clear();
   timeout_min_ = options_.timing.election_timeout;
   Leader leader(options_.tuning);
   start_clock(leader, campaigning()->estimates);
@@ -252,7 +258,7 @@ bool Core::is_sticky() const {
 ///  - A new voter may vote before it has the entry that names it, because the candidate has that
 ///    entry. Its own membership may be out of date (thesis 4.2.2), and where old voters are down
 ///    its vote may be needed.
-/// A restored older copy of the same directory is detected by Gatekeeper, not here.
+/// An older copy of the same directory may vote, but its vote counts for less: see copies.hpp.
 std::optional<NoteKind> Core::reason_to_refuse(EntryId candidate_last, bool forced,
                                                InstanceId voter) const {
   if (voter != options_.instance) return NoteKind::vote_refused_no_member;
@@ -277,12 +283,14 @@ void Core::on(const Message& message, const PreVoteRequest& request) {
     has_refused_stale_log_ = true;
     campaign_soon();
   }
-  claim(message.from, PreVoteReply{request.campaign, !refusal});
+  claim(message.from, PreVoteReply{request.campaign, !refusal, is_copied_});
 }
 
 void Core::on(const Message& message, const PreVoteReply& reply) {
+  vote_answers_.add(message.from, reply.is_copied, now_);
   auto* candidate = std::get_if<PreCandidate>(&role_);
   if (candidate == nullptr || reply.campaign != hard_.term.next()) return;
+  if (reply.is_copied) candidate->copies.insert(message.from);
   candidate->votes.emplace(message.from, reply.granted);
   count_pre_votes();
 }
@@ -297,7 +305,7 @@ void Core::on(const Message& message, const VoteRequest& request) {
   if (refusal) {
     if (refusal == NoteKind::vote_refused_stale_log) has_refused_stale_log_ = true;
     note(*refusal, message.from);
-    claim(message.from, VoteReply{false});
+    claim(message.from, VoteReply{false, {}, is_copied_});
     return;
   }
   note(NoteKind::vote_granted, message.from);
@@ -305,7 +313,7 @@ void Core::on(const Message& message, const VoteRequest& request) {
   role_ = Follower{};
   timeout_min_ = options_.timing.election_timeout;  // Time for the candidate to win.
   reset_election_timer();
-  claim(message.from, VoteReply{true, estimate_for(request.last)});
+  claim(message.from, VoteReply{true, estimate_for(request.last), is_copied_});
 }
 
 /// Drops a vote that has not left yet. A new connection may lead to another data directory than the
@@ -319,8 +327,10 @@ void Core::withhold_vote(NodeId candidate) {
 }
 
 void Core::on(const Message& message, const VoteReply& reply) {
+  vote_answers_.add(message.from, reply.is_copied, now_);
   Candidate* const candidate = campaigning();
   if (candidate == nullptr) return;
+  if (reply.is_copied) candidate->copies.insert(message.from);
   const bool is_new = candidate->votes.emplace(message.from, reply.granted).second;
   if (is_new && reply.granted && membership().membership->is_voter(message.from)) {
     candidate->estimates.add(reply.estimate, now_);
@@ -339,7 +349,7 @@ void Core::check_quorum() {
     return peer != leader.peers.end() && is_in_contact(peer->second);
   };
   // A leader that is being removed is a voter of no half, so it does not count itself.
-  if (has_quorum(*membership().membership, is_heard)) return;
+  if (is_quorum(is_heard)) return;
   note(NoteKind::stepped_down_without_quorum);
   become_follower(hard_.term, NodeId{});
 }

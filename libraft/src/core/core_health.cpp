@@ -33,8 +33,12 @@ Health Core::health() const {
                       : is_restoring() ? State::restoring
                                        : State::serving;
   const Duration timeout = options_.timing.election_timeout;
-  return {state, applied_index(), syncs_.at(now_, writing_since(), timeout),
-          applies_.pace().at(now_, applying_since(), timeout), declines_};
+  return {state,
+          applied_index(),
+          syncs_.at(now_, writing_since(), timeout),
+          applies_.pace().at(now_, applying_since(), timeout),
+          declines_,
+          is_copied_};
 }
 
 // The driver can judge the links to a new membership only after the append that has brought it, and

@@ -41,8 +41,13 @@ bool Core::lease_serves() const {
 /// The asker has promised nothing about its future votes, so this extends no lease.
 bool Core::confirms_read(NodeId asker) const {
   if (!asker || !serves_reads()) return false;
-  const auto is_witness = [&](NodeId id) { return id == asker || id == options_.id; };
-  return has_quorum(*membership().membership, is_witness);
+  // Only an answer in this session says whether the asker is a copy.
+  const auto peer = leader_state()->peers.find(asker);
+  const bool has_answered = peer != leader_state()->peers.end() && peer->second.shown != Index{};
+  const auto is_witness = [&](NodeId id) {
+    return id == options_.id || (id == asker && has_answered);
+  };
+  return is_quorum(is_witness);
 }
 
 // This turn's appends carry the number of the round. A voter that gets no append is sent a
@@ -73,7 +78,7 @@ void Core::confirm_read_round() {
       const auto peer = leader->peers.find(id);
       return peer != leader->peers.end() && peer->second.acked_round >= number;
     };
-    if (!has_quorum(*membership().membership, confirmed)) return;
+    if (!is_quorum(confirmed)) return;
     const ReadQueue::Round round = leader->reads.confirm(now_);
     choose_read_spares(number);
     note(NoteKind::read_round_confirmed, {}, round.index);

@@ -126,6 +126,7 @@ struct Progress {
   ReadRound acked_round;                  ///< The newest round that it confirmed.
   std::optional<CatchUp> catch_up;
   std::optional<Departing> departing;
+  Index copy_barrier;  ///< Appended in this session because it is a copy: see core_copies.cpp.
 
   bool is_append_spare = false;  ///< The last commit did not need it; see core_thrift.cpp.
   bool is_read_spare = false;    ///< The last read round did not need it.

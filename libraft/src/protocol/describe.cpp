@@ -38,14 +38,16 @@ void add(Line& line, const LeaderMark& mark) {
   line.say("commit", to_string(mark.commit))
       .say("session", std::to_string(mark.session.value))
       .say_unless_zero("round", mark.round.value)
-      .say_unless_zero("lease-ms", static_cast<std::uint64_t>(lease_ms.count()));
+      .say_unless_zero("lease-ms", static_cast<std::uint64_t>(lease_ms.count()))
+      .say_if(mark.has_caught_up, "caught-up");
 }
 
 void add(Line& line, const PeerMark& mark) {
   line.say("commit", to_string(mark.commit))
       .say("session", std::to_string(mark.session.value))
       .say_unless_zero("round", mark.round.value)
-      .say_if(mark.is_full, "full");
+      .say_if(mark.is_full, "full")
+      .say_if(mark.health.is_copied, "copied");
 }
 
 void add(Line& line, const PreVoteRequest& body) {
@@ -54,13 +56,16 @@ void add(Line& line, const PreVoteRequest& body) {
 
 void add(Line& line, const PreVoteReply& body) {
   line.say("campaign", to_string(body.campaign)).say_granted(body.granted);
+  line.say_if(body.is_copied, "copied");
 }
 
 void add(Line& line, const VoteRequest& body) {
   line.say("last", to_string(body.last)).say_if(body.forced, "forced");
 }
 
-void add(Line& line, const VoteReply& body) { line.say_granted(body.granted); }
+void add(Line& line, const VoteReply& body) {
+  line.say_granted(body.granted).say_if(body.is_copied, "copied");
+}
 
 void add(Line& line, const AppendRequest& body) {
   line.say("prev", to_string(body.prev));

@@ -141,7 +141,9 @@ auto fields_of_4(Is<HardState> auto& of) { return std::tie(of.dated); }
 auto fields_of_4(Is<SnapshotMeta> auto& of) { return std::tie(of.founding_date); }
 
 auto fields_of_5(Is<DatedTime> auto& of) { return std::tie(of.clock_id, of.uptime); }
-auto fields_of_5(Is<Health> auto& of) { return std::tie(of.declines); }
+auto fields_of_5(Is<Health> auto& of) { return std::tie(of.declines, of.is_copied); }
+auto fields_of_5(Is<LeaderMark> auto& of) { return std::tie(of.has_caught_up); }
+auto fields_of_5(Is<PreVoteReply, VoteReply> auto& of) { return std::tie(of.is_copied); }
 auto fields_of_5(Is<ProposeReply, ServiceReply, Refused> auto& of) { return std::tie(of.cause); }
 
 /// Calls `visit` with each field that the value has in this version.

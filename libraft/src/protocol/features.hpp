@@ -31,6 +31,8 @@ enum class Feature : std::uint8_t {
   deadlines = 4,  ///< A state machine that has a deadline is told the time of each no-op.
   /// On the wire, a refusal has a field for its cause, and a node one for declining to lead.
   causes = 5,
+  /// A node says that its data directory is a copy, and its leader says when it has caught up.
+  copied_directories = 5,
   monotonic_dates = 5,  ///< Beside its date, the hard state has a reading of the monotonic clock.
   /// Sessions do not age in an outage, load shortens them less, and they can be single or pooled.
   lasting_sessions = 5,

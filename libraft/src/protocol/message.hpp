@@ -35,6 +35,7 @@ struct LeaderMark {
   Index commit;                   ///< Never above what the receiver has, or gets with this message.
   Duration lease_asked{0};        ///< The election timeout to be promised; 0: none.
   std::optional<LogTime> time{};  ///< By the leader's clock, now.
+  bool has_caught_up = false;     ///< The receiver is no longer a copy. Since version 5.
 
   bool operator==(const LeaderMark&) const = default;
 };
@@ -48,6 +49,8 @@ struct Health {
   Duration sync_time{0};
   Duration apply_delay{0};
   bool declines = false;  ///< To lead: it is stopping, or reaches no majority. Since version 5.
+  /// Its data directory is a copy that has not caught up with a leader yet. Since version 5.
+  bool is_copied = false;
 
   /// A member that has reported nothing is taken to have one.
   bool has_machine() const { return state <= State::serving; }
@@ -77,6 +80,7 @@ struct PreVoteRequest {
 struct PreVoteReply {
   Term campaign;
   bool granted = false;
+  bool is_copied = false;  ///< See Health::is_copied.
 
   bool operator==(const PreVoteReply&) const = default;
 };
@@ -107,6 +111,7 @@ struct TimeEstimate {
 struct VoteReply {
   bool granted = false;
   TimeEstimate estimate{};  ///< For the term of the candidate's last entry.
+  bool is_copied = false;   ///< See Health::is_copied.
 
   bool operator==(const VoteReply&) const = default;
 };

@@ -13,6 +13,7 @@ raft_test(core_scenarios_test QUICK SOURCES
 raft_test(core_operations_test QUICK SOURCES
   found_by_simulation.cpp
   past_bugs.cpp
+  scenarios_copies.cpp
   scenarios_durability.cpp
   scenarios_identity.cpp
   scenarios_learner.cpp

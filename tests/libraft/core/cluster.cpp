@@ -518,6 +518,28 @@ void Cluster::restart_wiped(NodeId id) {
   start(wiped);
 }
 
+Cluster::Copy Cluster::copy_of(NodeId id) const {
+  return {node(id).disk, node(id).entries, node(id).snapshots};
+}
+
+void Cluster::restart_on(NodeId id, const Copy& copy) {
+  if (is_up(id)) crash(id);
+  Node& copied = node(id);
+  if (copy.disk.last() != copied.disk.last() ||
+      copy.disk.hard_state() != copied.disk.hard_state()) {
+    checkers_.forget(id);
+  }
+  copied.disk = copy.disk;
+  copied.entries = copy.entries;
+  copied.snapshots = copy.snapshots;
+  start(copied);
+  feed(copied, [](core::Core& core) { core.set_copied(true); });
+}
+
+void Cluster::vouch_for(NodeId id) {
+  feed(live(id), [](core::Core& core) { core.set_copied(false); });
+}
+
 bool Cluster::is_up(NodeId id) const { return node(id).core != nullptr; }
 
 // --- snapshots ---

@@ -164,6 +164,17 @@ class Cluster {
   void restart(NodeId id);
   /// restart() with an empty disk and, as such disks have, another instance.
   void restart_wiped(NodeId id);
+  /// A node's data directory at one moment.
+  struct Copy {
+    sim::DiskView disk;
+    StoredEntries entries;
+    std::vector<MachineSnapshot> snapshots;
+  };
+  Copy copy_of(NodeId id) const;
+  /// restart() on the copy, which the node recognises as one.
+  void restart_on(NodeId id, const Copy& copy);
+  /// The operator says that the node's copy lacks nothing.
+  void vouch_for(NodeId id);
   bool is_up(NodeId id) const;
 
   // --- snapshots ---

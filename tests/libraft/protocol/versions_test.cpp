@@ -35,8 +35,24 @@ TEST_CASE("a node declines to lead by a field, and in version 4 by its state", "
   const std::string before =
       "01000000000000000200000000000000030000000000000009" + std::string(50, '0');
   const std::string paces = "050000000000000006000000000000000700000000000000";
-  CHECK(sample_of(reply, 5) == before + "01" + paces + "014d00000000000000");
+  CHECK(sample_of(reply, 5) == before + "01" + paces + "01004d00000000000000");
   CHECK(sample_of(reply, 4) == before + "00" + paces + "4d00000000000000");
+}
+
+TEST_CASE("only version 5 says that a node is a copy, and that it has caught up", "[versions]") {
+  const std::string head = "010000000000000002000000000000000300000000000000";
+  const std::string clock = "4d00000000000000";
+  CHECK(sample_of(PreVoteReply{{4}, true, true}, 5) ==
+        head + "02040000000000000001" + "01" + clock);
+  CHECK(sample_of(VoteReply{true, {}, true}, 5) ==
+        head + "0401" + std::string(18, '0') + "01" + clock);
+  CHECK(sample_of(Heartbeat{{{}, {}, {}, {}, {}, true}}, 5) ==
+        head + "08" + std::string(66, '0') + "01" + clock);
+  CHECK(sample_of(HeartbeatReply{{{}, {}, {}, false, {.is_copied = true}}}, 5) ==
+        head + "09" + std::string(102, '0') + "01" + clock);
+  Bytes bytes;
+  encode(Message{{1}, {2}, {3}, VoteReply{true, {}, true}}, bytes, 4);
+  CHECK_FALSE(std::get<VoteReply>(decode<Message>(bytes, 4).value().body).is_copied);
 }
 
 // Catches a restoring node that a leader of version 4 takes for one with a state.

@@ -1,0 +1,44 @@
+#include "core/copies.hpp"
+
+#include <algorithm>
+
+namespace raft::core {
+
+Index quorum_index(const Membership& membership, const std::function<Index(NodeId)>& match,
+                   const std::function<bool(NodeId)>& is_copy) {
+  Index of_all = quorum_index(membership, match);
+  const auto lower = [&](NodeId id) { of_all = std::min(of_all, match(id)); };
+  for_each_incoming(membership, lower);
+  for_each_outgoing(membership, lower);
+  const auto without_copies = [&](NodeId id) { return is_copy(id) ? Index{} : match(id); };
+  return std::max(of_all, quorum_index(membership, without_copies));
+}
+
+Verdict tally(const Membership& membership, const std::map<NodeId, bool>& votes,
+              const std::set<NodeId>& copies) {
+  const Verdict verdict = tally(membership, votes);
+  if (verdict != Verdict::won || copies.empty()) return verdict;
+  const auto has_granted = [&](NodeId id) { return votes.contains(id) && votes.at(id); };
+  const auto may_grant = [&](NodeId id) { return !votes.contains(id) || votes.at(id); };
+  const auto is_copy = [&](NodeId id) { return copies.contains(id); };
+  if (has_quorum(membership, has_granted, is_copy)) return Verdict::won;
+  return has_quorum(membership, may_grant, is_copy) ? Verdict::pending : Verdict::lost;
+}
+
+std::vector<NodeId> VoteAnswers::blocking_copies(const Membership& membership,
+                                                 Instant since) const {
+  const auto has_answered = [&](NodeId id) {
+    return answers_.contains(id) && answers_.at(id).at >= since;
+  };
+  const auto is_copy = [&](NodeId id) { return has_answered(id) && answers_.at(id).is_copy; };
+  std::vector<NodeId> copies;
+  if (!has_quorum(membership, has_answered) || has_quorum(membership, has_answered, is_copy)) {
+    return copies;
+  }
+  for (const Member& member : membership.members) {
+    if (membership.is_voter(member.id) && is_copy(member.id)) copies.push_back(member.id);
+  }
+  return copies;
+}
+
+}  // namespace raft::core
