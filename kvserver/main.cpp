@@ -51,18 +51,19 @@ int main(int count, char** words) try {
   launch.words.emplace(launch.words.begin(), count > 0 ? words[0] : "kvserver");
   const auto parsed = kv::parse_options(arguments);
   if (const auto* early = std::get_if<kv::EarlyExit>(&parsed)) {
-    std::fputs(early->text.c_str(), early->code == 0 ? stdout : stderr);
+    if (early->code == 0) std::fputs(early->text.c_str(), stdout);
+    if (early->code != 0) kv::print_text(stderr, early->text);
     return early->code;
   }
   return kv::run(std::get<kv::Configuration>(parsed), launch);
 } catch (const raft::Failure& failure) {
-  std::fprintf(stderr, "kvserver: %s\n", failure.what());
+  kv::print_text(stderr, "kvserver: " + std::string(failure.what()) + "\n");
   return kv::exit_code_of(failure.code());
 } catch (const std::system_error& error) {
   const bool is_thread = error.code() == std::errc::resource_unavailable_try_again;
-  std::fprintf(stderr, "kvserver: %s\n",
-               is_thread ? "cannot start a thread: the limit of threads or of memory is too low "
-                           "(ulimit -u, TasksMax)"
-                         : error.what());
+  const std::string why = is_thread ? "cannot start a thread: the limit of threads or of memory is "
+                                      "too low (ulimit -u, TasksMax)"
+                                    : error.what();
+  kv::print_text(stderr, "kvserver: " + why + "\n");
   return kv::exit_code::failure;
 }

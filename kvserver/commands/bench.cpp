@@ -298,7 +298,7 @@ po::options_description describe(Load& load) {
 }
 
 int give_up(int code, const std::string& text) {
-  std::cerr << "kvserver bench: " << raft::without_secrets(text) << '\n';
+  print_text(stderr, "kvserver bench: " + raft::without_secrets(text) + "\n");
   return code;
 }
 
@@ -341,7 +341,9 @@ int run_bench(const std::vector<std::string>& arguments) {
     auto read = read_client_tls(load.authority);
     if (!read) return give_up(exit_code::usage, read.error().detail);
     tls = *std::move(read);
-    for (const std::string& line : tls.warnings) std::cerr << "kvserver bench: " << line << '\n';
+    for (const std::string& line : tls.warnings) {
+      print_text(stderr, "kvserver bench: " + line + "\n");
+    }
   }
   if (!load.token_file.empty()) {
     auto read = read_token(load.token_file, Right::write);

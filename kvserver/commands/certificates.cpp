@@ -199,7 +199,7 @@ class Draft {
   std::string path() const { return path_; }
   void publish(const std::string& purpose) const {
     fs::rename(path_, file_);
-    std::cout << file_.lexically_normal().string() << ": " << purpose << '\n';
+    print_text(stdout, file_.lexically_normal().string() + ": " + purpose + "\n");
   }
 
  private:
@@ -246,8 +246,9 @@ void warn_of_earlier_end(const raft::TlsFiles& files) {
   const CertificateExpiry first = first_expiry(raft::read_tls(files).value());
   if (!first.is_of_authority) return;
   const auto days = (static_cast<std::time_t>(first.time) - std::time(nullptr)) / 86400;
-  std::cerr << "warning: " << files.certificate << " is usable for only " << days << " days, until "
-            << printable(first.name) << " expires\n";
+  print_text(stderr, "warning: " + files.certificate + " is usable for only " +
+                         std::to_string(days) + " days, until " + printable(first.name) +
+                         " expires\n");
 }
 
 // Makes the names in a folder durable, unless this user may not read it or its file system has no
@@ -346,10 +347,10 @@ int run_certificates(const std::vector<std::string>& arguments) {
     make_files(order);
     return exit_code::success;
   } catch (const po::error& error) {
-    std::cerr << "kvserver certificates: " << usage_error(error) << '\n';
+    print_text(stderr, "kvserver certificates: " + usage_error(error) + "\n");
     return exit_code::usage;
   } catch (const std::runtime_error& error) {
-    std::cerr << "kvserver certificates: " << error.what() << '\n';
+    print_text(stderr, "kvserver certificates: " + std::string(error.what()) + "\n");
     return exit_code::failure;
   }
 }

@@ -34,7 +34,7 @@ kvserver recover --data=DIR --keep=ID [--yes]
 )";
 
 int fail(int code, const std::string& text) {
-  std::cerr << "kvserver: " << text << '\n';
+  print_text(stderr, "kvserver: " + text + "\n");
   return code;
 }
 
@@ -154,8 +154,8 @@ std::optional<int> run_offline(const std::vector<std::string>& arguments) {
   const Result<void> store = has_store ? check_store(data + "/kv", *found) : Result<void>{};
   if (!store && store.code() == raft::Errc::busy) return fail(store.error());
   if (!store) found->findings.push_back(store.error().detail);
-  std::cout << "this kvserver runs cluster versions up to " << machine_version << '\n'
-            << raft::to_string(*found);
+  std::cout << "this kvserver runs cluster versions up to " << machine_version << '\n';
+  print_text(stdout, raft::to_string(*found));
   if (!recovers) return found->findings.empty() ? exit_code::success : exit_code::storage;
 
   if (found->identity && found->identity->id != keep) {
@@ -163,7 +163,7 @@ std::optional<int> run_offline(const std::vector<std::string>& arguments) {
                                          ", not of node " + raft::to_string(keep));
   }
   if (!store) return fail(store.error());
-  std::cout << losses(*found, keep);
+  print_text(stdout, losses(*found, keep));
   if (given.count("yes") == 0 && !confirm()) {
     return fail(exit_code::usage, "nothing was changed; to confirm, add --yes");
   }

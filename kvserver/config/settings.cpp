@@ -11,6 +11,7 @@
 
 #include <libraft/settings.hpp>
 #include "kvserver/api/target.hpp"
+#include "kvserver/input/characters.hpp"
 #include "kvserver/input/lines.hpp"
 #include "kvserver/input/paths.hpp"
 #include "kvserver/input/values.hpp"
@@ -196,8 +197,12 @@ std::string Settings::print() const {
     // Print `print-config` as false, so that the output can be used as a configuration file.
     const std::string value = name == "print-config" ? "false" : shown_value(name, text(name));
     const char* const quote = value.find_first_of("#;") == std::string::npos ? "" : "\"";
-    lines.append(name).append(" = ").append(quote).append(value).append(quote).append("  # ");
-    lines.append(origin == origins_.end() ? "default" : origin->second).append("\n");
+    std::string line = name + " = " + quote + value + quote + "  # ";
+    line += origin == origins_.end() ? "default" : origin->second;
+    // A path in another encoding than UTF-8 stays as it is, so that it still works in the file.
+    const bool has_control = std::ranges::any_of(
+        line, [](char byte) { return std::iscntrl(static_cast<unsigned char>(byte)) != 0; });
+    lines.append(has_control ? input::escaped(line, input::Kept::lines) : line).append("\n");
   }
   return lines;
 }

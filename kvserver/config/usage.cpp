@@ -9,6 +9,7 @@
 #include <libraft/settings.hpp>
 #include "kvserver/api/help.hpp"
 #include "kvserver/api/target.hpp"
+#include "kvserver/input/characters.hpp"
 
 namespace kv {
 namespace {
@@ -94,6 +95,10 @@ std::string flag_lines(const boost::program_options::options_description& descri
 
 std::string shown_text(std::string_view written) {
   return printable(raft::without_secrets(written));
+}
+
+void print_text(std::FILE* stream, std::string_view text) {
+  std::fputs(input::escaped(text, input::Kept::lines).c_str(), stream);
 }
 
 std::string usage_error(const boost::program_options::error& error) {

@@ -1,6 +1,7 @@
 // The text that --help prints, and that of a wrong command line.
 #pragma once
 
+#include <cstdio>
 #include <string>
 #include <string_view>
 
@@ -22,6 +23,10 @@ std::string flag_lines(const boost::program_options::options_description& descri
 
 /// Returns what the user has written, for a message: printable, short and without secrets.
 std::string shown_text(std::string_view written);
+
+/// Prints a command's message or report, which may quote what the user has typed. Control
+/// characters other than line feeds and tabs are escaped.
+void print_text(std::FILE* stream, std::string_view text);
 
 /// Returns the error's text without secrets, and without the value of an unknown flag.
 std::string usage_error(const boost::program_options::error& error);

@@ -27,6 +27,24 @@ def test_version_is_a_command_and_other_words_are_not(node: Node) -> None:
         expect_in(output_of(node, *words, code=2), "no command 'status'", "kvserver help")
 
 
+def test_messages_escape_what_the_user_has_typed(node: Node) -> None:
+    typed = "a\x1b[2Jb\r"
+    (node.folder / typed).mkdir()
+    for words in ([f"--config={typed}x"], ["--node=1", f"--bootstrap{typed}"], [typed],
+                  ["inspect", typed], ["inspect", f"--{typed}"], ["bench", f"--{typed}"],
+                  ["recover", f"--data={typed}", "--keep=1"], ["certificates", f"--{typed}"],
+                  ["certificates", f"--dir={typed}", "a"], [f"--data={typed}", "--print-config"],
+                  ["--node=1", "--bootstrap", f"--token-file={typed}x", "--check-config"]):
+        done = node.command(*words)
+        expect_in(done.stdout + done.stderr, r"a\x1b[2Jb\x0d")
+        expect("\x1b" not in done.stdout + done.stderr, f"{words} print a control character")
+
+
+def test_ip6_localhost_is_loopback(node: Node) -> None:
+    addresses = ["--http=ip6-localhost:6000", "--raft=ip6-localhost:6001"]
+    output_of(node, "--node=1", "--bootstrap", *addresses, "--check-config")
+
+
 def test_inspect_takes_a_path(node: Node) -> None:
     wait_ready([node.start("--bootstrap")], PATIENCE)
     (node.folder / "backup").write_bytes(node.ask("GET", "/v1/snapshot").body)

@@ -107,7 +107,7 @@ bool is_loopback(const Address& address) {
   const boost::asio::ip::address number = boost::asio::ip::make_address(address.host, error);
   // A socket that takes both kinds shows 127.0.0.1 as ::ffff:127.0.0.1.
   if (number.is_v6() && number.to_v6().is_v4_mapped()) return number.to_v6().to_bytes()[12] == 127;
-  return address.host == "localhost" || number.is_loopback();
+  return address.host == "localhost" || address.host == "ip6-localhost" || number.is_loopback();
 }
 
 std::optional<Duration> parse_duration(std::string_view text) {
