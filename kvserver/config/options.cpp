@@ -111,6 +111,12 @@ std::string read_tls_file(const std::string& text, Options& to) {
   return check_path(text);
 }
 
+std::string read_peer_names(const std::string& text, Options& to) {
+  if (!to.tls) to.tls.emplace();
+  for (const std::string_view name : input::list(text)) to.tls->peer_names.emplace_back(name);
+  return {};
+}
+
 template <std::string raft::TlsFiles::*Member>
 std::string read_http_file(const std::string& text, Options& to) {
   to.http_tls.*Member = text;
@@ -306,6 +312,9 @@ constexpr Flag security_flags[] = {
     {"tls-key", "", "FILE", read_tls_file<&raft::TlsFiles::key>, "PEM file with its private key"},
     {"tls-ca", "", "FILE", read_tls_file<&raft::TlsFiles::authority>,
      "PEM file with the cluster's CA; turns on mutual TLS between nodes"},
+    {"tls-peer-names", "", "NAME,...", read_peer_names,
+     "common names, with * for any text, of the other nodes' certificates (default: that of "
+     "--tls-cert)"},
     {"http-cert", "", "FILE", read_http_file<&raft::TlsFiles::certificate>,
      "PEM file with a separate certificate for clients; --tls-cert is then for nodes only"},
     {"http-key", "", "FILE", read_http_file<&raft::TlsFiles::key>, "PEM file with its private key"},
@@ -483,6 +492,9 @@ void take_place_in_list(const Settings& settings, Options& options) {
 void check_tls(const Options& options) {
   if (options.tls && (options.tls->certificate.empty() || options.tls->key.empty())) {
     throw Usage{"TLS needs both --tls-cert and --tls-key"};
+  }
+  if (options.tls && !options.tls->peer_names.empty() && options.tls->authority.empty()) {
+    throw Usage{"--tls-peer-names needs --tls-ca"};
   }
   if (options.http_tls.certificate.empty() != options.http_tls.key.empty()) {
     throw Usage{"a certificate for clients needs both --http-cert and --http-key"};

@@ -61,7 +61,7 @@ std::vector<std::string> secret_files(const Options& options) {
 
 Failure read_certificates(const Options& options, Secrets& secrets) {
   if (!options.tls) return {};
-  const auto& [certificate, key, authority] = *options.tls;
+  const auto& [certificate, key, authority, peer_names] = *options.tls;
   auto tls = read_files({"--tls-cert", certificate}, {"--tls-key", key}, {"--tls-ca", authority});
   if (!tls) return {exit_code::usage, tls.error().detail};
   if (const auto accepted = authority.empty() ? raft::Result<void>{} : raft::check(*options.tls);

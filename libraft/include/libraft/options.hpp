@@ -203,6 +203,9 @@ struct TlsFiles {
   std::string certificate;
   std::string key;        ///< Its private key, without a password.
   std::string authority;  ///< One or more certificates; while the authority changes, old and new.
+  /// A peer's certificate must have the common name of this node's, or one of these. A `*` in them
+  /// stands for any text. "node 1" and "node 2" count as the same name.
+  std::vector<std::string> peer_names{};
 };
 
 struct NodeOptions {

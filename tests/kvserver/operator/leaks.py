@@ -172,6 +172,7 @@ def test_a_new_ca_shuts_out_a_node_that_is_left_behind(one):
             node.flags += [f"--tls-{flag}={one.folder}/{flag}-{node.number}"
                            for flag in ("ca", "cert", "key")]
         cluster.found()
+        cluster.hand_over(left)
         for step, files in enumerate([{"ca": "old/ca.pem new/ca.pem"},
                                       {"cert": "new/node-{}.pem", "key": "new/node-{}.key"},
                                       {"ca": "new/ca.pem"}], 1):
@@ -179,12 +180,7 @@ def test_a_new_ca_shuts_out_a_node_that_is_left_behind(one):
                 install(node, **files)
                 node.process.send_signal(signal.SIGHUP)
                 wait_logged(node, "SIGHUP: files of TLS and tokens reloaded", step)
-        # A restarted node cannot reach this leader, which leads until the last restart.
-        cluster.hand_over(left)
-        for node in kept:
-            node.stop()
-            node.start()
-        wait_ready(kept)
+        cluster.leadership(kept)
         wait_for(kept, lambda: put(kept[0], "later"), "the others serve", PATIENCE)
         expect(not put(left, "intruder"), "the old key still writes")
         expect(left.ask("GET", "/v1/kv/later?consistency=stale").status != 200, "it still reads")

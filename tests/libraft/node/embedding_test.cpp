@@ -215,7 +215,7 @@ TEST_CASE("nodes bootstrap and replicate through ports that they share", "[embed
   for (std::uint64_t id = 1; id <= 3; ++id) members[id] = ports[id].address();
   for (auto& [id, port] : ports) {
     servers.options.node = {.advertise = port.address()};
-    if (has_tls) servers.options.node.tls = authority.issue(std::to_string(id));
+    if (has_tls) servers.options.node.tls = authority.issue("node " + std::to_string(id));
     port.serve(servers.start(id, raft::bootstrap_with(members)).node());
   }
   for (std::uint64_t id = 1; id <= 3; ++id) CHECK(servers[id].execute("x") == std::to_string(id));

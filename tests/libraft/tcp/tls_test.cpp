@@ -174,13 +174,13 @@ TEST_CASE("certificates and their authority are replaced while links stand", "[n
   asio::io_context context;
   TcpNode node1(context, one, quick());
   auto node2 = std::make_unique<TcpNode>(context, two, quick());
-  node1.transport.set_tls(read(old.issue("node1")));
-  node2->transport.set_tls(read(old.issue("node2")));
+  node1.transport.set_tls(read(old.issue("node 1")));
+  node2->transport.set_tls(read(old.issue("node 2")));
   node1.transport.set_peers({{two, node2->address()}});
   REQUIRE(run_until(context, [&] { return node1.transport.is_connected(two); }));
 
   // Node 1 gets its new certificate and trusts both authorities; node 2 still has its old one.
-  TlsFiles files = next.issue("node1");
+  TlsFiles files = next.issue("node 1");
   files.authority += ".both";
   std::ofstream(files.authority) << std::ifstream(old.file()).rdbuf()
                                  << std::ifstream(next.file()).rdbuf();
@@ -194,15 +194,95 @@ TEST_CASE("certificates and their authority are replaced while links stand", "[n
   const std::string address = node2->address();
   node2.reset();
   TcpNode again(context, two, quick(), address);
-  again.transport.set_tls(read(next.issue("node2")));
+  again.transport.set_tls(read(next.issue("node 2")));
   REQUIRE(run_until(context, [&] { return node1.recorder.count("connected 2") == 2; }));
 
   TcpNode late(context, NodeId{3}, quick());
-  const TlsFiles outdated = old.issue("node3");
+  const TlsFiles outdated = old.issue("node 3");
   late.transport.set_tls(read({outdated.certificate, outdated.key, files.authority}));
   late.transport.set_peers({{two, address}});
   REQUIRE(run_until(context, [&] { return again.logged("not signed by the cluster's"); }));
   CHECK(late.recorder.events.empty());
+}
+
+TEST_CASE("a link ends when its CA leaves the file, and at no other reload", "[net][tls]") {
+  const Authority old;
+  const Authority next;
+  asio::io_context context;
+  TcpNode node1(context, one, quick());
+  TcpNode node2(context, two, quick());
+  node1.transport.set_tls(read(old.issue("node")));
+  node2.transport.set_tls(read(old.issue("node")));
+  node1.transport.set_peers({{two, node2.address()}});
+  REQUIRE(run_until(context, [&] { return node2.transport.is_connected(one); }));
+  TcpNode& reloading = GENERATE(false, true) ? node1 : node2;
+
+  reloading.transport.set_tls(read(old.issue("node")));
+  node1.transport.send(group, heartbeat_reply(one, two, 1));
+  node1.transport.flush();
+  REQUIRE(run_until(context, [&] { return !node2.recorder.messages.empty(); }));
+  CHECK(node1.recorder.events == std::vector<std::string>{"connected 2"});
+
+  reloading.transport.set_tls(read(next.issue("node")));
+  REQUIRE(run_until(context, [&] {
+    return node1.recorder.count("lost 2") == 1 && node2.recorder.count("lost 1") == 1;
+  }));
+}
+
+TEST_CASE("a peer's name is this node's, or one that is listed", "[net][tls]") {
+  CHECK(net::is_peer_name("node", "node", {}));
+  CHECK(net::is_peer_name("node 12", "node 1", {}));
+  CHECK(net::is_peer_name("kv2.example", "kv1.example", {"other", "kv*.example"}));
+  CHECK(net::is_peer_name("a[1]", "b", {"a[1]"}));
+  CHECK_FALSE(net::is_peer_name("printer 1", "node 1", {}));
+  CHECK_FALSE(net::is_peer_name("host-18.example", "host-17.example", {}));
+  CHECK_FALSE(net::is_peer_name("10.0.0.2", "10.0.0.1", {}));
+  CHECK_FALSE(net::is_peer_name("kv1.example.org", "kv1.example", {"kv*.example"}));
+}
+
+// The stranger accepts any name, so only this node's rule keeps it out.
+TEST_CASE("another service's certificate opens no link", "[net][tls]") {
+  const Authority company;
+  asio::io_context context;
+  TcpNode node(context, one, quick());
+  node.transport.set_tls(read(company.issue("node")));
+  TcpNode stranger(context, two, quick());
+  TlsFiles files = company.issue("printer");
+  files.peer_names = {"*"};
+  stranger.transport.set_tls(read(files));
+  const bool is_dialled = GENERATE(false, true);
+  TcpNode& dialler = is_dialled ? node : stranger;
+  TcpNode& listener = is_dialled ? stranger : node;
+  dialler.transport.set_peers({{listener.recorder.own.node, listener.address()}});
+
+  REQUIRE(run_until(context, [&] { return node.transport.status().connections_refused >= 3; }));
+  CHECK(times_logged(node, "is for 'printer'") == 1);
+  CHECK(node.logged("TlsFiles::peer_names"));
+  CHECK(node.recorder.events.empty());
+}
+
+TEST_CASE("only a cluster that ran before keeps its members' first names", "[net][tls]") {
+  std::string stored = net::KnownNames::first_text(true);
+  const auto is_member = [](const Hello& hello) { return hello.instance == InstanceId{7, 7}; };
+  const auto store = [&](const std::string& text) { stored = text; };
+  Hello member;
+  member.node = two;
+  member.instance = {7, 7};
+  Hello impostor = member;
+  impostor.instance = {8, 8};
+
+  net::KnownNames before(stored, is_member, store);
+  before.meet(impostor, "printer");
+  before.meet(member, "kv 2.example");
+  net::KnownNames restarted(stored, is_member, store);
+  restarted.meet(member, "printer");
+  CHECK(restarted.knows(two, "kv 2.example"));
+  CHECK_FALSE(restarted.knows(two, "printer"));
+  CHECK_FALSE(restarted.knows(one, "kv 2.example"));
+
+  net::KnownNames fresh(net::KnownNames::first_text(false), is_member, store);
+  fresh.meet(member, "printer");
+  CHECK_FALSE(fresh.knows(two, "printer"));
 }
 
 // Catches: a node that starts, or goes on with new files, and is then refused by all others.

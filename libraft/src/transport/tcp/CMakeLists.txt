@@ -5,6 +5,7 @@ raft_layer(net QUICK TOGETHER
     environment.cpp
     listener.cpp
     names.cpp
+    peer_names.cpp
     pem.cpp
     reach.cpp
     secrets.cpp

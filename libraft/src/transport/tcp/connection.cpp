@@ -55,6 +55,7 @@ Connection::Connection(Environment& environment, Tcp::socket socket, Side side, 
 
 void Connection::begin() {
   limit_life(environment_.rules().handshake_timeout, "no handshake in time");
+  if (tls_) environment_.add_encrypted(shared());
   flush();
   read();
 }
@@ -101,7 +102,12 @@ void Connection::handle_received(std::size_t count) {
 void Connection::take_encrypted(BytesView bytes) {
   plain_.clear();
   const Result<void> decrypted = tls_->decrypt(bytes, plain_);
+  const bool had_hello = machine_.peer().has_value();
   machine_.received(plain_);
+  if (!had_hello && machine_.peer()) {
+    end_unless_trusted();  // The CAs may have changed during the handshake.
+    if (owner_ != nullptr) check_name(*machine_.peer());
+  }
   pass_events_on();
   if (owner_ == nullptr || refusal_) return;
   if (!decrypted) {
@@ -110,6 +116,30 @@ void Connection::take_encrypted(BytesView bytes) {
   }
   // These bytes may have ended the handshake of TLS: then the hello can be sent.
   if (!was_established_ || tls_->has_output()) flush();
+}
+
+void Connection::end_unless_trusted() {
+  if (owner_ == nullptr || environment_.tls()->still_trust(*tls_)) return;
+  end(Ending{{}, "the CA of its certificate is no longer in this node's CA file"});
+}
+
+bool Connection::has_name_of(NodeId node) const {
+  const std::string name = tls_->peer_name();
+  return environment_.tls()->accept_name(name) || environment_.known_names().knows(node, name);
+}
+
+// The owner never hears of a hello that is refused here.
+void Connection::check_name(const Hello& hello) {
+  environment_.known_names().meet(hello, tls_->peer_name());
+  if (has_name_of(hello.node) || machine_.is_closed()) return;
+  machine_.take_events();
+  machine_.refuse({Refusal::wrong_node,
+                   {},
+                   {},
+                   "the certificate of node " + to_string(hello.node) + " is for '" +
+                       tls_->peer_name() +
+                       "'; if that is a node of this cluster, list all nodes' names in the setting "
+                       "tls-peer-names (TlsFiles::peer_names) on each node"});
 }
 
 void Connection::handshake_ended() {
@@ -190,6 +220,10 @@ void Connection::handle_sent(std::size_t count) {
 }
 
 void Connection::machine_closed(Closed verdict) {
+  // A refusal can stop a node, so only a peer's counts as one.
+  if (verdict.cause == Closed::Cause::refused_by_peer && tls_ && !has_name_of(node())) {
+    verdict.refused = Refused{Refusal::wrong_node, {}, {}, verdict.detail};
+  }
   switch (verdict.cause) {
     case Closed::Cause::refused_by_peer:
     case Closed::Cause::refused_by_us:

@@ -39,6 +39,9 @@ class Connection final : public wire::Connection {
   void limit_life(Duration limit, std::string why) override;
   void limit_idleness(Duration limit, std::string why) override;
 
+  /// Ends the connection if the present CAs have not signed the peer's certificate.
+  void end_unless_trusted();
+
  private:
   void begin();
   std::shared_ptr<Connection> shared();
@@ -52,6 +55,8 @@ class Connection final : public wire::Connection {
   void read();
   void handle_received(std::size_t count);
   void take_encrypted(BytesView bytes);
+  void check_name(const Hello& hello);
+  bool has_name_of(NodeId node) const;
 
   void write();
   void write_rest();

@@ -15,6 +15,21 @@ Environment::Environment(boost::asio::any_io_executor strand, NodeId own, const 
       executor_(std::move(strand)),
       refusal_timeout_(options.refusal_timeout) {}
 
+void Environment::set_tls(TlsCredentials credentials) {
+  tls_ = std::move(credentials);
+  if (encrypted_.empty()) return;
+  after(Duration{0}, [this] {
+    for (const std::weak_ptr<Connection>& each : std::vector(encrypted_)) {
+      if (const auto connection = each.lock()) connection->end_unless_trusted();
+    }
+  });
+}
+
+void Environment::add_encrypted(std::weak_ptr<Connection> connection) {
+  std::erase_if(encrypted_, [](const auto& each) { return each.expired(); });
+  encrypted_.push_back(std::move(connection));
+}
+
 Duration Environment::now() const { return std::chrono::steady_clock::now().time_since_epoch(); }
 
 void Environment::after(Duration delay, util::UniqueFunction<void()> function) {

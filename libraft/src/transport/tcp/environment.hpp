@@ -17,11 +17,14 @@
 #include "transport/links/link_environment.hpp"
 #include "transport/links/link_rules.hpp"
 #include "transport/tcp/names.hpp"
+#include "transport/tcp/peer_names.hpp"
 #include "transport/tcp/tls.hpp"
 #include "util/log.hpp"
 #include "util/unique_function.hpp"
 
 namespace raft::net {
+
+class Connection;
 
 /// The rules of all transports, and what only TCP needs.
 struct TcpOptions : wire::LinkRules {
@@ -55,7 +58,11 @@ class Environment : public wire::LinkEnvironment {
 
   /// For new connections; absent: they are not encrypted.
   const std::optional<TlsCredentials>& tls() const { return tls_; }
-  void set_tls(TlsCredentials credentials) { tls_ = std::move(credentials); }
+  /// Connections whose certificates these do not accept end in a later turn.
+  void set_tls(TlsCredentials credentials);
+  /// Lets set_tls() find the connection, for as long as that lives.
+  void add_encrypted(std::weak_ptr<Connection> connection);
+  KnownNames& known_names() { return known_names_; }
 
   const boost::asio::any_io_executor& executor() const { return executor_; }
   Duration refusal_timeout() const { return refusal_timeout_; }
@@ -67,6 +74,8 @@ class Environment : public wire::LinkEnvironment {
   const Duration refusal_timeout_;
   Names names_;
   std::optional<TlsCredentials> tls_;
+  KnownNames known_names_;
+  std::vector<std::weak_ptr<Connection>> encrypted_;
   Traffic traffic_{};
   std::mt19937_64 random_{std::random_device{}()};
   std::vector<std::shared_ptr<boost::asio::steady_timer>>

@@ -39,6 +39,9 @@ class TcpTransport final : private Environment, public wire::Links {
   /// Connections made from now on use TLS with these. Before listen() for all to be encrypted.
   using Environment::set_tls;
 
+  /// Peers may have these names, besides those that the credentials accept.
+  using Environment::known_names;
+
   TransportStatus status() const;
 
   /// As Links::close(). Operations that the context has yet to complete are harmless from here on,

@@ -15,8 +15,10 @@
 #include <utility>
 
 #include <libraft/settings.hpp>
+#include "transport/tcp/peer_names.hpp"
 #include "transport/tcp/pem.hpp"
 #include "util/assert.hpp"
+#include "util/printable.hpp"
 
 namespace raft::net {
 namespace {
@@ -200,6 +202,28 @@ void find_validity(TlsContext& tls) {
   }
 }
 
+// Some CAs leave the common name out, and give all their certificates the same subject.
+std::string name_in(const X509* certificate) {
+  const Input text(allocated(BIO_new(BIO_s_mem())), &BIO_free);
+  const X509_NAME* const subject = X509_get_subject_name(certificate);
+  const int common = X509_NAME_get_index_by_NID(subject, NID_commonName, -1);
+  const std::unique_ptr<GENERAL_NAMES, decltype(&GENERAL_NAMES_free)> alternatives(
+      static_cast<GENERAL_NAMES*>(
+          X509_get_ext_d2i(certificate, NID_subject_alt_name, nullptr, nullptr)),
+      &GENERAL_NAMES_free);
+  if (common >= 0) {
+    ASN1_STRING_print_ex(text.get(), X509_NAME_ENTRY_get_data(X509_NAME_get_entry(subject, common)),
+                         ASN1_STRFLGS_UTF8_CONVERT);
+  } else if (sk_GENERAL_NAME_num(alternatives.get()) > 0) {
+    GENERAL_NAME_print(text.get(), sk_GENERAL_NAME_value(alternatives.get(), 0));
+  } else {
+    X509_NAME_print_ex(text.get(), subject, 0, XN_FLAG_ONELINE);
+  }
+  std::string name(BIO_ctrl_pending(text.get()), '\0');
+  BIO_read(text.get(), name.data(), static_cast<int>(name.size()));
+  return util::printable(name, name.npos);
+}
+
 }  // namespace
 
 void TlsDeleter::operator()(ssl_st* session) const { SSL_free(session); }
@@ -217,7 +241,7 @@ Result<TlsCredentials> TlsCredentials::read(const TlsFiles& files) {
   forbid_resumption(context);
   // The cluster's authority may be an intermediate one, whose issuer is not trusted.
   X509_STORE_set_flags(SSL_CTX_get_cert_store(context), X509_V_FLAG_PARTIAL_CHAIN);
-  return TlsCredentials(*std::move(tls));
+  return TlsCredentials(*std::move(tls), files.peer_names);
 }
 
 Result<TlsCredentials> TlsCredentials::read_checked(const TlsFiles& files, const util::Log& log) {
@@ -248,6 +272,10 @@ Result<void> TlsCredentials::check() const {
   if (shaken) return {};
   return Error{Errc::invalid_argument,
                "no handshake works with this node's certificate: " + shaken.error().detail};
+}
+
+bool TlsCredentials::accept_name(const std::string& name) const {
+  return is_peer_name(name, name_in(SSL_CTX_get0_certificate(tls_.native.get())), peer_names_);
 }
 
 TlsSession::TlsSession(ssl_ctx_st& context, Side side) : session_(allocated(SSL_new(&context))) {
@@ -318,6 +346,23 @@ void TlsSession::take_output(Bytes& out) {
 bool TlsSession::has_output() const { return BIO_ctrl_pending(SSL_get_wbio(session_.get())) > 0; }
 
 bool TlsSession::is_ready() const { return SSL_is_init_finished(session_.get()) == 1; }
+
+std::string TlsSession::peer_name() const {
+  RAFT_ASSERT(is_ready());
+  return name_in(SSL_get0_peer_certificate(session_.get()));
+}
+
+bool TlsSession::is_trusted_by(ssl_ctx_st& context) const {
+  if (!is_ready() || SSL_get_SSL_CTX(session_.get()) == &context) return true;
+  const Verification verification(allocated(X509_STORE_CTX_new()), &X509_STORE_CTX_free);
+  X509_STORE_CTX_init(verification.get(), SSL_CTX_get_cert_store(&context),
+                      SSL_get0_peer_certificate(session_.get()),
+                      SSL_get_peer_cert_chain(session_.get()));
+  X509_STORE_CTX_set_flags(verification.get(), X509_V_FLAG_NO_CHECK_TIME);
+  const bool is_trusted = X509_verify_cert(verification.get()) == 1;
+  ERR_clear_error();
+  return is_trusted;
+}
 
 }  // namespace raft::net
 

@@ -2,7 +2,9 @@
 #pragma once
 
 #include <memory>
+#include <string>
 #include <utility>
+#include <vector>
 
 #include <libraft/error.hpp>
 #include <libraft/options.hpp>
@@ -41,6 +43,10 @@ class TlsSession {
 
   /// The other side's certificate is accepted. A dialler does not know yet whether its own is.
   bool is_ready() const;
+  /// The common name in that certificate. Without one, its first alternative name, or its subject.
+  std::string peer_name() const;
+  /// Whether the CAs of another context accept that certificate too, even if it has expired.
+  bool is_trusted_by(ssl_ctx_st& context) const;
 
  private:
   Error failure() const;
@@ -66,14 +72,21 @@ class TlsCredentials {
   /// The certificate that expires first in the chain from this node's own to the authority.
   const TransportStatus::Certificate& first_to_expire() const { return tls_.first_to_expire; }
 
+  /// Whether these accept the certificate of a session that may have begun with former ones.
+  bool still_trust(const TlsSession& session) const { return session.is_trusted_by(*tls_.native); }
+  /// Whether a certificate with this name is a peer's: see TlsFiles::peer_names.
+  bool accept_name(const std::string& name) const;
+
   std::unique_ptr<TlsSession> begin(TlsSession::Side side) const {
     return std::make_unique<TlsSession>(*tls_.native, side);
   }
 
  private:
-  explicit TlsCredentials(TlsContext tls) : tls_(std::move(tls)) {}
+  TlsCredentials(TlsContext tls, std::vector<std::string> peer_names)
+      : tls_(std::move(tls)), peer_names_(std::move(peer_names)) {}
 
   TlsContext tls_;
+  std::vector<std::string> peer_names_;
 };
 
 }  // namespace raft::net
