@@ -148,10 +148,10 @@ class App {
       if (Failure failure = refuse_token_without_tls(options_)) return failure;
       if (Failure failure = prepare_replacement(options_, contacts_, log_)) return failure;
     }
-    const bool is_new = !node_files(data_).has_data();
     if (Failure failure = open_node()) return failure;
     if (Failure failure = open_store()) return failure;
-    return secure_node_files(data_, is_new);
+    secure_node_files(data_);
+    return {};
   }
 
   Failure open_node() {

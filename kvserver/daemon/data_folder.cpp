@@ -106,15 +106,12 @@ Failure refuse_misplaced_data(const std::string& path) {
               ", or move those files here; for a new node, choose a directory elsewhere"};
 }
 
-Failure secure_node_files(const std::string& path, bool is_new) {
+void secure_node_files(const std::string& path) {
   std::error_code ignored;  // Some file systems have no modes.
   for (const std::string& file : node_files(path).paths()) {
     fs::permissions(file, fs::perms::group_all | fs::perms::others_all, fs::perm_options::remove,
                     ignored);
   }
-  const auto synced = node_files(path).sync_if_copied(is_new);
-  return synced ? Failure{}
-                : Failure{exit_code::storage, synced.error().detail, synced.error().cause};
 }
 
 Failure refuse_foreign_folder(const std::string& path) {

@@ -28,9 +28,9 @@ Failure prepare_data_folder(const std::string& path);
 /// Fails if `path` has no identity, but its parent or a folder within it is a node's directory.
 Failure refuse_misplaced_data(const std::string& path);
 
-/// Makes the node's files private, and syncs them if they are a copy, since a copying tool ensures
-/// neither. Call it once the stores are open. `is_new`: this start has made all files.
-Failure secure_node_files(const std::string& path, bool is_new);
+/// Makes the node's files private, which a copying tool may not have done. Call it once the stores
+/// are open.
+void secure_node_files(const std::string& path);
 
 /// For a command that writes to a stopped node's directory: refuses unless this user owns its log.
 Failure refuse_foreign_folder(const std::string& path);

@@ -30,11 +30,6 @@ class LIBRAFT_STD_ABI NodeFiles {
   std::vector<std::string> vital_paths() const;
   std::string snapshots_path() const;
 
-  /// Syncs the files if they were copied since the last call, because copying tools do not sync.
-  /// Call it once the node and its stores are open. `is_new`: this start has made all files.
-  /// Error: storage_failed.
-  Result<void> sync_if_copied(bool is_new) const;
-
   /// Moves the files of a stopped node into a new folder "replaced-LABEL", and returns its path. A
   /// mount point or a link stays: its files move into such a folder on its own disk. After a crash
   /// no node starts on the rest, and the call may be repeated. Errors: invalid_argument (no

@@ -199,6 +199,9 @@ struct Status {
   std::string healing_step{};
   /// `waiting_for` is that a member adds this node, which asks no member for that.
   bool waits_to_be_added = false;
+  /// No leader is elected because these voters run on copies of their data directories, and another
+  /// voter is away. why_no_leader() says what to do.
+  std::vector<NodeId> waits_for_copies{};
 
   /// The entry of `members`. For a node that is no member, an entry of which nothing is known.
   MemberStatus member(NodeId node) const {

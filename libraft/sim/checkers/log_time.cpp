@@ -116,7 +116,8 @@ LogTimeChecks::Range LogTimeChecks::range_of(const Watched& of, Term term) const
   const Node& host = of.world.node(of.core.id());
   const Witness& node = nodes_.at(host.id);
   // A directory that was rolled back may have a date from before any step.
-  const auto steps = std::span(host.wall.steps).subspan(host.is_lost ? 0 : node.steps_stored);
+  const bool is_rolled_back = host.is_lost || host.is_old_copy;
+  const auto steps = std::span(host.wall.steps).subspan(is_rolled_back ? 0 : node.steps_stored);
   Range range;
   LogTime lowest{Duration::max()};
   for (const auto& [heard, delayed] : node.most_delayed) {

@@ -182,7 +182,7 @@ bool Operator::has_data(const Membership& members, NodeId member, GroupId group)
                                  damaged->second.first == node.instance &&
                                  damaged->second.second > 0;
   if (is_to_be_replaced) return false;
-  return !node.is_lost && members.names(member, node.instance);
+  return !node.is_lost && !node.is_old_copy && members.names(member, node.instance);
 }
 
 bool Operator::can_lose(NodeId id) {
@@ -540,6 +540,17 @@ void Operator::replace_damaged(NodeId id) {
   if (++rounds >= rounds_until_replaced) node.is_lost = true;
 }
 
+void Operator::vouch_for_copy(NodeId id) {
+  Node& node = world_.node(id);
+  if (node.is_old_copy || world_.now() < node.last_start + seconds(1)) return;
+  const auto waits = [&](GroupId group) {
+    return world_.works(id, group) && world_.replica(id, group)->core().is_copied();
+  };
+  if (std::ranges::none_of(world_.groups(), waits)) return;
+  world_.happened(id, "is vouched for");
+  node.disk->root().erase(replica::CopyMark::file_name);
+}
+
 void Operator::tend() {
   Memberships committed;
   for (const GroupId group : world_.groups()) committed[group] = this->committed(group);
@@ -572,6 +583,7 @@ void Operator::tend() {
     if (waiting_.contains(id) && changing_.empty() && world_.is_up(id)) world_.stop(id);
     if (!world_.is_up(id)) start(id);
     call_as_stranger(id);
+    vouch_for_copy(id);
   }
   // Each node may be the last voter of one group and removed from another. A new one takes over.
   const auto is_stuck = [&](NodeId id) {

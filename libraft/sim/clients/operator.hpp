@@ -61,6 +61,8 @@ class Operator {
   /// The same for a node that goes on running, which a leader may still promote by itself.
   bool can_lose_while_running(NodeId id);
 
+  /// Removes the mark of an up-to-date copy that has not caught up in time.
+  void vouch_for_copy(NodeId id);
   /// Starts nodes that are down, and lets those with a lost disk and removed ones join again. To be
   /// called now and then.
   void tend();

@@ -192,6 +192,12 @@ const Bytes* SimulatedFiles::look_at(const std::string& name) const {
   return found == names_.end() ? nullptr : &found->second->content;
 }
 
+void SimulatedFiles::erase(const std::string& name) {
+  names_.erase(name);
+  durable_names_.erase(name);
+  std::erase_if(unsynced_, [&](const NameChange& change) { return change.to == name; });
+}
+
 void SimulatedFiles::rot(const std::string& name, std::size_t bit) {
   const auto found = names_.find(name);
   RAFT_ASSERT(found != names_.end(), name);

@@ -52,6 +52,8 @@ class SimulatedFiles final : public storage::FileSystem {
   /// Called after each rename.
   std::function<void(const std::string& from, const std::string& to)> renamed;
 
+  /// Removes a file for good, as another process does: no fault of the disk applies.
+  void erase(const std::string& name);
   /// Flips one bit of a file that is there, synced or not; `bit` counts from its front and wraps
   /// round.
   void rot(const std::string& name, std::size_t bit);

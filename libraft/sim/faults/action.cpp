@@ -22,7 +22,8 @@ constexpr std::array<const char*, kinds> action_names = {
     "stop-group",    "erase-group",  "fill-machine", "fail-machine",
     "hang-machine",  "squeeze-disk", "rot-running",  "fail-allocation",
     "large-command", "isolate",      "fail-file",    "fail-start",
-    "slow-down",     "step-date",    "unset-date",   "outage"};
+    "slow-down",     "step-date",    "unset-date",   "outage",
+    "put-back"};
 
 constexpr std::uint64_t micros_per_second = 1'000'000;
 

@@ -75,6 +75,10 @@ enum class ActionKind : std::uint8_t {
   /// All nodes go down in turn, from `node` on, and come back in another order after `amount`
   /// minutes. Those with a bit in `other` stop in order, and the others crash.
   outage,
+  /// `node` comes back on a copy of its directory after `amount` ms: on its last one if the cluster
+  /// can bear that, else on a fresh one. With an odd `other` all other nodes restart too, and if 3
+  /// divides `other`, they are also copied.
+  put_back,
   count_  ///< Not an action.
 };
 

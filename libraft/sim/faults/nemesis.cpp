@@ -132,6 +132,8 @@ void Nemesis::perform(const Action& action, GroupId group) {
     case ActionKind::wipe:
     case ActionKind::roll_back:
       return lose(action, node);
+    case ActionKind::put_back:
+      return put_back(action, node);
     case ActionKind::fail_reads:
       return fail_reads(node, millis);
     case ActionKind::fill_disk:
@@ -440,6 +442,25 @@ void Nemesis::roll_back(NodeId id) {
   world_.later(seconds(3), [this, id] {
     if (world_.is_up(id) && world_.node(id).is_lost) world_.crash(id);
   });
+}
+
+// The nodes come back one after the other, so that some election lacks the node with the most.
+void Nemesis::put_back(const Action& action, NodeId id) {
+  if (world_.node(id).is_lost) return;
+  const std::vector<NodeId> ids = world_.ids();
+  const auto is_old_copy = [&](NodeId other) { return world_.node(other).is_old_copy; };
+  const bool may_be_older = operator_.can_lose(id) && std::ranges::none_of(ids, is_old_copy);
+  const bool restarts_all = action.other.value % 2 == 1;
+  Duration delay = milliseconds(action.amount);
+  for (std::size_t place = 0; place < ids.size(); ++place) {
+    const NodeId each = ids[(id.value - 1 + place) % ids.size()];
+    if (each != id && (!restarts_all || world_.node(each).is_lost)) continue;
+    if (world_.is_up(each)) world_.crash(each);
+    if (each == id || action.other.value % 3 == 0)
+      world_.put_back(each, each == id && may_be_older);
+    start_later(each, delay);
+    delay += milliseconds(action.amount);
+  }
 }
 
 void Nemesis::stop(const std::set<NodeId>& abandoned) {

@@ -47,6 +47,7 @@ class Nemesis {
   void lose(const Action& action, NodeId id);
   void take_directory(const Action& action, NodeId id);
   void roll_back(NodeId id);
+  void put_back(const Action& action, NodeId id);
 
   World& world_;
   Operator& operator_;

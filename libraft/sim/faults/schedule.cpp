@@ -248,6 +248,20 @@ void add_outages(const Profile& profile, Schedule& schedule) {
   }
 }
 
+/// Copies a node's directory, and later puts the copy back.
+void add_copies(const Profile& profile, Schedule& schedule) {
+  if (!profile.has(Fault::rollback)) return;
+  core::Random random(~profile.seed * 16 + 5);
+  const auto pause = [&] { return microseconds(random.between(0, 4'000'000)); };
+  for (Duration at = pause(); at < profile.length(); at += 2 * pause()) {
+    const NodeId node{random.between(1, profile.nodes + 1)};
+    schedule.push_back({at, ActionKind::back_up, node, {}, 0});
+    at += pause();
+    const NodeId others{random.between(1, 7)};
+    schedule.push_back({at, ActionKind::put_back, node, others, random.between(0, 1500)});
+  }
+}
+
 /// Schedules two restarts after the backup `action`, and then a rollback of the node's data
 /// directory to that backup. World::roll_back() requires the restarts, so that peers see the node's
 /// boot counter decrease. Example: backup at boot 5, restarts as 6 and 7, and after the rollback a
@@ -289,6 +303,7 @@ Schedule draw_schedule(const Profile& profile) {
   add_slowness(profile, schedule);
   add_dates(profile, schedule);
   add_outages(profile, schedule);
+  add_copies(profile, schedule);
   std::stable_sort(schedule.begin(), schedule.end(),
                    [](const Action& a, const Action& b) { return a.at < b.at; });
   return schedule;

@@ -180,7 +180,7 @@ bool Liveness::all_groups(Condition condition) const {
 /// Whether the node may vote: its directory is intact and names it as a member.
 bool Liveness::is_fit(NodeId id) const {
   const Node& node = world_.node(id);
-  if (node.is_lost) return false;
+  if (node.is_lost || node.is_old_copy) return false;
   const bool is_out =
       std::any_of(node.failures.begin(), node.failures.end(), [](const auto& failure) {
         const Errc code = failure.second.code;
@@ -366,6 +366,7 @@ void Liveness::bring_up() {
   for (const NodeId id : judged()) {
     if (world_.is_up(id) && !world_.node(id).failures.empty()) world_.crash(id);
     if (!world_.is_up(id)) operator_.start(id);
+    operator_.vouch_for_copy(id);
   }
   // A split outlasts the damaged node that caused it, and no replica heals until it is settled.
   for (const GroupId group : world_.groups()) operator_.resolve_split(group, rest_);

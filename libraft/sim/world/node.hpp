@@ -76,6 +76,10 @@ struct Node {
   bool has_rotten_file = false;
   /// Its directory is damaged, lost or old: it cannot continue as this member.
   bool is_lost = false;
+  /// Its next start finds that the directory was copied.
+  bool is_copied = false;
+  /// It runs on a copy that may lack something. Peers may refuse it at any time.
+  bool is_old_copy = false;
   /// The operator does not see its failure or its loss before.
   Duration unnoticed_until{0};
 };

@@ -218,10 +218,15 @@ Process::~Process() {
 }
 
 Result<void> Process::start(const Founding& founding) {
+  if (node_.is_copied) {
+    if (Result<void> marked = replica::CopyMark::set(node_.disk->root()); !marked) return marked;
+    node_.is_copied = false;
+  }
   auto file = node_.disk->open_directory(node_.id, node_.instance);
   if (!file) return file.error();
   identity_ = *std::move(file);
   node_.instance = identity()->instance;
+  if (Result<void> read = copy_mark_.open(node_.disk->engine(), *identity()); !read) return read;
   transport_ = std::make_unique<WatchedTransport>(*this);
   for (const GroupId id : world_.groups()) {
     if (const auto started = start_group(id, founding); !started) return started;
@@ -367,6 +372,7 @@ void Process::turn() {
 
 void Process::tick() {
   host_->tick();
+  copy_mark_.tick();
   for (const auto& [id, group] : groups_) group->tick();
   tend_stopped_groups();
 }

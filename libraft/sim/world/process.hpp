@@ -9,6 +9,7 @@
 
 #include <libraft/options.hpp>
 #include <libraft/sim.hpp>
+#include "replica/host/copy_mark.hpp"
 #include "replica/host/host.hpp"
 #include "sim/checkers/conduct.hpp"
 #include "sim/disk/simulated_storage.hpp"
@@ -109,7 +110,10 @@ class Process final : public Loop,
   replica::Home home() const override { return {node_.address, "its disk", {}}; }
   Transport& transport() override;
   void wake() override { is_woken_ = true; }
-  void opened(GroupId group) override { groups_.at(group)->opened(); }
+  void opened(GroupId group) override {
+    copy_mark_.opened(group);
+    groups_.at(group)->opened();
+  }
   void leader_changed(GroupId group, NodeId leader, Term) override {
     conduct_.names_leader(group, leader);
   }
@@ -124,6 +128,7 @@ class Process final : public Loop,
   SimulatedStorageThread thread_;
   SimulatedWorker worker_;
   const std::unique_ptr<replica::Host> host_;
+  replica::CopyMark copy_mark_{node_.disk->root(), worker_, *host_, voice_.log()};
   std::map<GroupId, std::unique_ptr<GroupLife>> groups_;
   std::map<GroupId, Stopped> stopped_;      ///< From the stop on, also while in `groups_`.
   std::uint64_t harmless_read_errors_ = 0;  ///< They are no reason for a replica to stop.

@@ -107,6 +107,9 @@ class World {
   /// The directory is as it was in an earlier life. False: there is no such copy.
   bool roll_back(NodeId id);
   void back_up(NodeId id);
+  /// The node, which is down, gets a copy of its directory, and can tell that. `is_older`: the copy
+  /// of back_up(), if there is one.
+  void put_back(NodeId id, bool is_older);
   /// Flips one bit of its log, its identity or a snapshot while it is down. If its next start needs
   /// that bit, the start must be refused, and the node is lost; else the flip must have no effect.
   void rot(NodeId id);
@@ -216,6 +219,7 @@ class World {
   void keep_writes(Node& node);
   void check_files(const Node& node);
   void schedule_tick(NodeId id, bool is_first);
+  void restore(Node& node, const Copy& copy);
   void rot_record(Node& node);
   void has_rotted(Node& node, const char* what);
   bool is_restored_from(const Node& node, GroupId group, const std::string& file) const;

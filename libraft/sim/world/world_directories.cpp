@@ -22,7 +22,7 @@ void World::wipe(NodeId id) {
   node.stores.clear();
   node.disk_weather->clear();
   node.instance = fresh_instance();
-  node.is_lost = false;
+  node.is_lost = node.is_copied = node.is_old_copy = false;
   node.is_rotten = false;
   node.has_rotten_file = false;
   node.failures.clear();
@@ -56,13 +56,28 @@ bool World::roll_back(NodeId id) {
   if (node.process->identity()->boot.value < copy->second.boot.value + 2) return false;
   crash(id);
   trace_.event(id, "is rolled back");
-  node.disk->restore(copy->second.disk);
-  node.ledger.views() = copy->second.views;
-  node.erased_under = copy->second.erased_under;
+  restore(node, copy->second);
   node.is_lost = true;
-  for (auto& [group, judged] : judged_) judged.checkers.forget(id);
-  effects_.hit(Fault::rollback);
   return true;
+}
+
+void World::put_back(NodeId id, bool is_older) {
+  RAFT_ASSERT(!is_up(id));
+  Node& node = *nodes_.at(id);
+  const auto copy = copies_.find(id);
+  node.is_copied = true;
+  if (!is_older || copy == copies_.end()) return happened(id, "moves to a new disk");
+  happened(id, "gets an older copy");
+  restore(node, copy->second);
+  node.is_old_copy = true;
+}
+
+void World::restore(Node& node, const Copy& copy) {
+  node.disk->restore(copy.disk);
+  node.ledger.views() = copy.views;
+  node.erased_under = copy.erased_under;
+  for (auto& [group, judged] : judged_) judged.checkers.forget(node.id);
+  effects_.hit(Fault::rollback);
 }
 
 void World::rot(NodeId id) {

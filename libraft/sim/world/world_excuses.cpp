@@ -40,6 +40,7 @@ void World::judge_failures(Node& node) {
 
 void World::judge_failure(Node& node, GroupId group) {
   const Error& why = node.failures.at(group);
+  if (node.is_old_copy && why.code == Errc::id_taken) node.is_lost = true;
   Checkers& checkers = this->checkers(group);
   const bool is_out = checkers.was_removed(node.id, node.instance);
   // A failure with id_taken is acceptable only if this instance of the node was never a member.
@@ -135,7 +136,7 @@ void World::refused(NodeId host, const Hello& guest, const Refused& why) {
   // handshake arrives after one from a newer process, its lower boot number looks like a rollback.
   const bool is_late = !other.process || other.process->identity()->boot != guest.boot ||
                        other.instance != guest.instance;
-  if (!other.is_lost && !is_late)
+  if (!other.is_lost && !other.is_old_copy && !is_late)
     checkers().violated("refusal", "refused for no reason: " + why.detail);
 }
 

@@ -7,6 +7,9 @@
 
 #include "legacy/conversion.hpp"
 #include "legacy/folder_switch.hpp"
+#include "node/copied_files.hpp"
+#include "node/mounts.hpp"
+#include "replica/host/copy_mark.hpp"
 #include "replica/host/erasure.hpp"
 #include "storage/boot_mark.hpp"
 #include "storage/disk_space.hpp"
@@ -16,12 +19,29 @@
 namespace raft::node {
 namespace {
 
+bool has_begun(const storage::Identity& own) { return own.cluster || !own.joining.empty(); }
+
 // A mount point, or a link to another disk, exists before the first log does.
 Result<bool> has_files(const storage::OpenFolder& folder) {
   const auto files = storage::PosixFiles::open_present(folder.pinned());
   const auto names = folder.shown(files ? (*files)->list() : files.error());
   if (!names) return names.error();
   return !std::ranges::all_of(*names, util::is_ignored_file);
+}
+
+// A node that has begun starts anyway: it would notice a missing disk by its missing files.
+Result<void> check_disks_are_there(const NodeOptions& options) {
+  if (const auto files = storage::PosixFiles::open_present(options.data_dir)) {
+    const auto identity = storage::read_identity(**files);
+    if (!identity || (*identity && has_begun(**identity))) return {};
+  }
+  std::vector<std::string> folders{options.data_dir, log_folder_in(options.data_dir),
+                                   snapshots_folder_in(options.data_dir)};
+  folders.insert(folders.end(), options.store_dirs.begin(), options.store_dirs.end());
+  for (const std::string& folder : folders) {
+    if (Result<void> mounted = check_mounted(folder); !mounted) return mounted;
+  }
+  return {};
 }
 
 }  // namespace
@@ -45,6 +65,7 @@ DataDirectory::DataDirectory(storage::OpenFolder folder, storage::DirectoryLock 
 Result<std::unique_ptr<DataDirectory>> DataDirectory::open(const NodeOptions& options,
                                                            const util::Log& log,
                                                            const legacy::Converter* converter) {
+  if (const Result<void> there = check_disks_are_there(options); !there) return there.error();
   auto opened = try_to_open(options, log, converter);
   if (opened || opened.code() != Errc::storage_full) return opened;
   if (!storage::DiskSpace::give_up_reserve_of(log_folder_in(options.data_dir))) return opened;
@@ -77,6 +98,7 @@ Result<std::unique_ptr<DataDirectory>> DataDirectory::try_to_open(
       legacy::open_converted(folder->pinned(), rocks, converter, directory->identity()->boot));
   if (!engine) return engine.error();
   directory->engine_ = *std::move(engine);
+  if (const auto checked = directory->notice_copy(options); !checked) return checked.error();
   if (const auto begun = directory->begin_life(); !begun) return begun.error();
   const Result<void> swept =
       replica::finish_erasures(*directory->engine_, *directory->snapshots_, *directory->identity());
@@ -113,6 +135,15 @@ Result<void> DataDirectory::open_subfolders() {
   return {};
 }
 
+// The evidence of a copy is replaced only once the mark is on disk.
+Result<void> DataDirectory::notice_copy(const NodeOptions& options) {
+  if (is_copied_log(log_folder_->pinned())) {
+    if (Result<void> marked = replica::CopyMark::set(*files_); !marked) return marked;
+  }
+  record_birth(log_folder_->pinned());
+  return sync_if_copied(options.data_dir, options.store_dirs, identity()->boot == BootNumber{1});
+}
+
 Result<void> DataDirectory::check_paths() const {
   Result<void> checked = folder_.check_path();
   if (checked) checked = log_folder_->check_path();
@@ -131,9 +162,7 @@ Result<void> DataDirectory::begin_life() {
 // is not mounted, the node must not start anew under the same instance: it could vote twice in a
 // term, or found its cluster again.
 Result<void> DataDirectory::check_log_is_there() const {
-  const storage::Identity& own = *identity_->identity();
-  const bool has_begun = own.cluster || !own.joining.empty();
-  if (!has_begun) return {};
+  if (!has_begun(*identity_->identity())) return {};
   if (log_folder_ && std::filesystem::exists(log_folder_->pinned() + "/CURRENT")) return {};
   return Error{Errc::data_missing,
                "the log " + log_folder_in(folder_.path()) +

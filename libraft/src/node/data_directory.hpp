@@ -32,9 +32,9 @@ std::string snapshots_folder_in(const std::string& data_dir);
 class DataDirectory final : public replica::IdentityKeeper {
  public:
   /// Creates the directory if it is missing, converts it if it is of release aa8bf2e, and
-  /// increments the boot number. Errors name the path:
-  /// busy, id_taken (it belongs to another node id), corrupt, data_missing, newer_format,
-  /// storage_full (even with the reserve given up), storage_failed.
+  /// increments the boot number. Syncs and marks a copy. Errors name the path: stopped
+  /// (a new node's disk is not mounted), busy, id_taken (it belongs to another node id), corrupt,
+  /// data_missing, newer_format, storage_full (even with the reserve given up), storage_failed.
   static Result<std::unique_ptr<DataDirectory>> open(const NodeOptions& options,
                                                      const util::Log& log,
                                                      const legacy::Converter* converter = nullptr);
@@ -45,7 +45,7 @@ class DataDirectory final : public replica::IdentityKeeper {
   std::optional<Error> final_error() const override RAFT_EXCLUDES(mutex_);
 
   storage::RocksEngine& engine() { return *engine_; }
-  const storage::PosixFiles& files() const { return *files_; }
+  storage::PosixFiles& files() const { return *files_; }
   storage::PosixFiles& snapshots() { return *snapshots_; }
   const storage::OpenFolder& folder() const { return folder_; }
   const storage::OpenFolder& log_folder() const { return *log_folder_; }
@@ -61,6 +61,7 @@ class DataDirectory final : public replica::IdentityKeeper {
                                                             const legacy::Converter* converter);
   Result<void> open_identity(NodeId node);
   Result<void> open_subfolders();
+  Result<void> notice_copy(const NodeOptions& options);
   Result<void> begin_life();
   storage::IdentityFile identity_file() const RAFT_EXCLUDES(mutex_);
   Result<void> check_log_is_there() const RAFT_REQUIRES(mutex_);

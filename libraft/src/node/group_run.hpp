@@ -20,9 +20,7 @@ using MachinePtr = std::unique_ptr<StateMachine, void (*)(StateMachine*)>;
 /// the object is used only on the node's strand.
 class GroupRun {
  public:
-  /// `earlier_runs` is how many times this process has started the group before.
-  GroupRun(Node::Impl& node, const GroupOptions& options, MachinePtr machine,
-           std::uint64_t earlier_runs);
+  GroupRun(Node::Impl& node, const GroupOptions& options, MachinePtr machine);
 
   /// Recovers the log, or bootstraps or joins the group, as the options say. Blocks.
   Result<void> open();

@@ -10,7 +10,6 @@
 #include <cstdio>
 #include <cstdlib>
 #include <filesystem>
-#include <fstream>
 #include <functional>
 #include <initializer_list>
 #include <system_error>
@@ -18,6 +17,7 @@
 
 #include "node/control/channel.hpp"
 #include "node/data_directory.hpp"
+#include "node/mounts.hpp"
 #include "storage/posix.hpp"
 #include "util/ignored_files.hpp"
 
@@ -91,46 +91,11 @@ Result<void> sync_folders(std::initializer_list<fs::path> folders) {
   return {};
 }
 
-Result<void> sync_if_possible(const fs::path& path) {
-  const storage::FileDescriptor file(::open(path.c_str(), O_RDONLY | O_NONBLOCK | O_CLOEXEC));
-  // The file may be gone, or be a parent that this user may not read.
-  if (!file || ::fsync(file.get()) == 0) return {};
-  // Any other error says that this file system has no such sync.
-  if (errno != EIO && errno != ENOSPC && errno != EDQUOT) return {};
-  return cannot_sync(path, errno);
-}
-
-Result<void> sync_tree(const fs::path& path) {
-  // Closing a descriptor of RocksDB's lock file would release the lock. The log syncs "synced".
-  if (path.filename() == "LOCK" || path.filename() == "synced") return {};
-  std::error_code ignored;
-  for (const fs::path& file : kept_in(path, ignored)) {
-    if (fs::is_symlink(file, ignored)) continue;
-    if (Result<void> synced = sync_tree(file); !synced) return synced;
-  }
-  return sync_if_possible(path);
-}
-
-// Returns a text that no copy of the folder shares with it. RocksDB writes IDENTITY once.
-std::string stamp_of(const std::string& folder) {
-  using std::to_string;
-  struct stat facts {};
-  if (::stat(folder.c_str(), &facts) != 0 || !S_ISDIR(facts.st_mode)) return {};
-  std::string stamp = to_string(facts.st_dev) + ":" + to_string(facts.st_ino) + ":;";
-  if (::stat((folder + "/IDENTITY").c_str(), &facts) != 0) return stamp;
-  return stamp + to_string(facts.st_dev) + ":" + to_string(facts.st_ino) + ":" +
-         to_string(facts.st_ctim.tv_sec) + ":" + to_string(facts.st_ctim.tv_nsec) + ";";
-}
-
-// Whether the folder is a mount point or a link, which must stay in place. rename(2) compares the
-// mounts before it looks for the file, which tells bind mounts apart too.
+// Whether the folder is a mount point or a link, which must stay in place.
 bool has_own_disk(const fs::path& folder) {
   std::error_code ignored;
-  if (!fs::is_directory(folder, ignored)) return false;
-  if (fs::is_symlink(folder, ignored)) return true;
-  const char* const absent = ".no-such-file";
-  return std::rename((folder / absent).c_str(), (folder.parent_path() / absent).c_str()) != 0 &&
-         errno == EXDEV;
+  return fs::is_directory(folder, ignored) &&
+         (fs::is_symlink(folder, ignored) || is_mount_point(folder));
 }
 
 Result<void> check_can_create_folder(const fs::path& parent) {
@@ -184,7 +149,7 @@ Result<void> move_into(const fs::path& from, const fs::path& to) {
 NodeFiles::NodeFiles(std::string directory, const std::vector<std::string>& own_names)
     : directory_(std::move(directory)), names_{"log", "snapshots"} {
   names_.insert(names_.end(), own_names.begin(), own_names.end());
-  names_.insert(names_.end(), {"identity", "LOCK"});
+  names_.insert(names_.end(), {"copied", "peer-names", "identity", "LOCK"});
 }
 
 std::vector<std::string> NodeFiles::used_names() const {
@@ -234,29 +199,6 @@ std::vector<std::string> NodeFiles::vital_paths() const {
 }
 
 std::string NodeFiles::snapshots_path() const { return node::snapshots_folder_in(directory_); }
-
-Result<void> NodeFiles::sync_if_copied(bool is_new) const {
-  const std::string file = directory_ + "/.inodes";
-  std::string stamp;
-  for (const std::string& path : paths()) stamp += node::files::stamp_of(path);
-  std::string known;
-  std::ifstream(file) >> known;
-  if (known == stamp) return {};
-  if (!is_new) {
-    for (const std::string& path : paths()) {
-      if (Result<void> synced = node::files::sync_tree(path); !synced) return synced;
-    }
-    // These hold the names of those files, and the name of the directory itself.
-    for (const std::string& folder : {directory_, directory_ + "/.."}) {
-      if (Result<void> synced = node::files::sync_if_possible(folder); !synced) return synced;
-    }
-  }
-  // If the stamp gets lost, the next start merely syncs again.
-  std::error_code ignored;
-  std::filesystem::remove(file, ignored);
-  std::ofstream(file) << stamp;
-  return {};
-}
 
 Result<std::string> NodeFiles::set_aside(const std::string& label) const {
   using node::files::cannot;

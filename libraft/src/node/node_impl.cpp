@@ -72,11 +72,43 @@ Node::Impl::~Impl() {
   workers_.join();
 }
 
+Result<net::KnownNames> Node::Impl::read_known_names() {
+  const std::string file = "peer-names";
+  storage::FileSystem& files = directory_->files();
+  const Result<std::vector<std::string>> present = files.list();
+  if (!present) return present.error();
+  if (std::ranges::count(*present, file) == 0) {
+    const bool has_cluster = bool(directory_->identity()->cluster);
+    const auto written =
+        storage::replace_file(files, file, net::KnownNames::first_text(has_cluster));
+    if (!written) return written.error();
+  }
+  const Result<Bytes> text = files.read(file, 0, Bytes().max_size());
+  if (!text) return text.error();
+  const auto is_member = [this](const Hello& hello) {
+    return std::ranges::any_of(groups_, [&](const auto& group) {
+      const replica::Replica* const replica = host_.replica(group.first);
+      return replica != nullptr && replica::is_member(replica->core(), hello.node, hello.instance);
+    });
+  };
+  // This blocks the strand, but only once for each member.
+  const auto store = [this, &files, file](const std::string& names) {
+    const Result<void> written = storage::replace_file(files, file, names);
+    if (!written) RAFT_LOG(log_, warning, written.error().detail);
+  };
+  return net::KnownNames(*text, is_member, store);
+}
+
 Result<void> Node::Impl::listen() {
+  const Result<void> marked = copy_mark_.open(directory_->engine(), *directory_->identity());
+  if (!marked) return marked.error();
   if (options_.tls) {
     auto credentials = net::TlsCredentials::read_checked(*options_.tls, log_);
     if (!credentials) return credentials.error();
+    auto names = read_known_names();
+    if (!names) return names.error();
     transport_.set_tls(*std::move(credentials));
+    transport_.known_names() = *std::move(names);
   }
   const net::Reach reach = net::reach_of(options_);
   return options_.listen.empty() ? net::check_shared_port(reach, options_.advertise)
@@ -142,6 +174,7 @@ void Node::Impl::tick() {
   const Instant now = this->now();
   stall_watch_.tick(now);
   host_.tick();
+  copy_mark_.tick();
   for (auto& [id, group] : groups_) group->tick(now);
   workers_.tick(now, groups_.size() + endings_.size());
   close_stopping_groups();
@@ -149,7 +182,10 @@ void Node::Impl::tick() {
   if (host_.may_close()) finish_stopping();
 }
 
-void Node::Impl::opened(GroupId group) { groups_.at(group)->opened(); }
+void Node::Impl::opened(GroupId group) {
+  copy_mark_.opened(group);
+  groups_.at(group)->opened();
+}
 
 void Node::Impl::report_failure(GroupId group, const Error& why) {
   if (!options_.on_failure) return;

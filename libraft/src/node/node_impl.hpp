@@ -15,6 +15,7 @@
 #include "node/group_impl.hpp"
 #include "node/stall_watch.hpp"
 #include "node/workers.hpp"
+#include "replica/host/copy_mark.hpp"
 #include "replica/host/host.hpp"
 #include "storage/rocks/storage_thread.hpp"
 #include "transport/tcp/tcp_transport.hpp"
@@ -30,6 +31,7 @@ class Node::Impl final : private replica::HostDriver {
        std::unique_ptr<node::DataDirectory> directory);
   ~Impl() override;
 
+  /// Reads what the directory says of copies and of peers, and then listens.
   Result<void> listen();
   /// Any thread: opens the group there and hands it to the strand.
   Result<Group*> start_group(GroupOptions options, node::MachinePtr machine);
@@ -85,8 +87,7 @@ class Node::Impl final : private replica::HostDriver {
   enum class Use : std::uint8_t { idle, starting, running, erasing };
   struct Slot {
     Use use = Use::idle;
-    bool is_stored = false;  ///< As of the last time that the group was idle.
-    std::uint64_t runs = 0;
+    bool is_stored = false;              ///< As of the last time that the group was idle.
     std::unique_ptr<Group::Impl> group;  ///< Null before the first run.
   };
   struct Arrival {
@@ -111,7 +112,7 @@ class Node::Impl final : private replica::HostDriver {
   void leader_changed(GroupId group, NodeId leader, Term term) override;
   void failed(GroupId group, const Error& why) override;
 
-  Result<std::uint64_t> reserve(GroupId id, Use use);
+  Result<void> reserve(GroupId id, Use use);
   void release(GroupId id, bool is_stored);
   bool is_stored(GroupId id);
   void find_stored_groups();
@@ -120,6 +121,7 @@ class Node::Impl final : private replica::HostDriver {
   std::vector<Group::Impl*> all_groups();
   void close_stopping_groups();
   void drained(GroupId id);
+  Result<net::KnownNames> read_known_names();
   void turn();
   void schedule_tick();
   void tick();
@@ -141,6 +143,8 @@ class Node::Impl final : private replica::HostDriver {
   node::Confirmations confirmations_{strand_, alive_};
   storage::StorageThread storage_thread_;
   replica::Host host_;
+  node::PoolWorker worker_{strand_, alive_, workers_};
+  replica::CopyMark copy_mark_{directory_->files(), worker_, host_, log_};
   net::TcpTransport transport_;
   std::map<GroupId, Group::Impl*> groups_;  ///< Those that the host has.
   std::map<GroupId, Ending> endings_;

@@ -205,6 +205,8 @@ struct Message {
 
 /// The name of the body's type: "append request".
 const char* name_of(const MessageBody&);
+/// Says that an election waits for these copied voters, and what to do. Empty if there is none.
+std::string describe_wait_for_copies(const std::vector<NodeId>& copies);
 /// One line for logs, scripts and traces.
 std::string describe(const Message&);
 

@@ -140,9 +140,19 @@ const char* to_string(MemberState state) {
   return "unknown";
 }
 
+std::string describe_wait_for_copies(const std::vector<NodeId>& copies) {
+  if (copies.empty()) return {};
+  std::string nodes;
+  for (const NodeId id : copies) nodes += (nodes.empty() ? "node " : " and node ") + to_string(id);
+  return "the election waits for all voters, because the data directory of " + nodes +
+         " is a copy, which may lack acknowledged writes; start the other voters, or, if the copy "
+         "is up to date, run this in its directory: rm copied";
+}
+
 std::string why_no_leader(const Status& status) {
   if (status.leader) return "node " + to_string(status.leader) + " leads, but cannot be asked";
   if (status.voters_needed == 0) return "this node has not joined a cluster yet";
+  if (!status.waits_for_copies.empty()) return describe_wait_for_copies(status.waits_for_copies);
   const std::string reached = std::to_string(status.voters_reached);
   const std::string needed = std::to_string(status.voters_needed);
   if (status.voters_reached < status.voters_needed) {

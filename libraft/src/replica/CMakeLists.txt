@@ -3,7 +3,7 @@ raft_layer(replica TOGETHER SOURCES
   bootstrap/beginning.cpp bootstrap/bootstrap.cpp bootstrap/founding.cpp
   bootstrap/member_search.cpp bootstrap/prior_state.cpp bootstrap/recovery.cpp
   bootstrap/start_context.cpp
-  host/erasure.cpp host/gatekeeper.cpp host/host.cpp host/options_check.cpp
+  host/copy_mark.cpp host/erasure.cpp host/gatekeeper.cpp host/host.cpp host/options_check.cpp
   lifecycle/first_state.cpp lifecycle/group_phase.cpp lifecycle/machine_runner.cpp
   lifecycle/machine_state.cpp
   machine/backup.cpp machine/machine.cpp machine/sessions.cpp machine/skipped_commands.cpp

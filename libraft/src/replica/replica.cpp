@@ -232,6 +232,10 @@ void Replica::tell_trouble(Instant now) {
     trouble = describe(core_.change_waits_for());
     patience = 2 * context_.options.timing.election_timeout;  // New nodes must connect first.
   }
+  if (trouble.empty()) {
+    trouble = describe_wait_for_copies(core_.election_waits_for_copies());
+    patience = 2 * context_.options.timing.election_timeout;  // The other voters may be starting.
+  }
   if (trouble.empty()) return tell_trouble_at_.reset();
   if (!tell_trouble_at_) tell_trouble_at_ = now + patience;
   if (now < *tell_trouble_at_) return;
@@ -247,7 +251,7 @@ bool Replica::is_quiet(Instant now) const {
          callers.only_wait() && callers.all(Awaited::comparison).empty() &&
          callers.all(Awaited::ruling).empty() && !context_.is_stopping() &&
          context_.machine.state().is_idle() && context_.files_queue.is_idle() &&
-         snapshots_.is_idle() && upkeep_.is_idle() && !needs_to_wake(now);
+         snapshots_.is_idle() && upkeep_.is_idle() && !core_.is_copied() && !needs_to_wake(now);
 }
 
 /// The host asks a sleeping replica this once a second.

@@ -63,6 +63,8 @@ class Replica final : lifecycle::MachineRunner::Listener {
   /// Completes the request with an error; a proposed command may still be applied.
   void cancel(Ticket ticket);
   void set_priority(std::uint32_t priority);
+  /// See Core::set_copied().
+  void set_copied(bool is_copied) { core_.set_copied(is_copied); }
 
   // --- events ---
   void receive(const Message& message);

@@ -23,7 +23,6 @@ namespace raft::storage {
 namespace {
 
 constexpr std::string_view file_name = "identity";
-constexpr std::string_view temporary_name = "identity.tmp";
 constexpr std::string_view magic = "RAFTNODE";
 constexpr std::uint8_t format_now = 1;
 constexpr std::size_t crc_bytes = 4;
@@ -119,17 +118,19 @@ Result<std::optional<Identity>> read_identity(const FileSystem& files) {
   return decode(files, *file);
 }
 
-Result<void> write_identity(FileSystem& files, const Identity& identity) {
-  const std::string temporary(temporary_name);
+Result<void> replace_file(FileSystem& files, const std::string& name, BytesView content) {
+  const std::string temporary = name + ".tmp";
   Result<std::unique_ptr<FileSystem::Writer>> writer = files.create(temporary);
   if (!writer) return writer.error();
-  if (const auto written = (*writer)->append(encode(identity)); !written) return written;
+  if (const auto written = (*writer)->append(content); !written) return written;
   if (const auto synced = (*writer)->sync(); !synced) return synced;
   writer->reset();
-  if (const auto renamed = files.rename(temporary, std::string(file_name)); !renamed) {
-    return renamed;
-  }
+  if (const auto renamed = files.rename(temporary, name); !renamed) return renamed;
   return files.sync_folder();
+}
+
+Result<void> write_identity(FileSystem& files, const Identity& identity) {
+  return replace_file(files, std::string(file_name), encode(identity));
 }
 
 Result<IdentityFile> IdentityFile::open(FileSystem& files, NodeId node, InstanceId fresh,

@@ -31,7 +31,8 @@ struct Identity {
 Result<std::optional<Identity>> read_identity(const FileSystem& files);
 
 /// Temporary file, sync, rename, directory sync. After an error or a crash the file holds the old
-/// identity or the new one, whole. Errors: storage_full, storage_failed.
+/// content or the new one, whole. Errors: storage_full, storage_failed.
+Result<void> replace_file(FileSystem& files, const std::string& name, BytesView content);
 Result<void> write_identity(FileSystem& files, const Identity& identity);
 
 /// The identity of a running node.

@@ -3,7 +3,8 @@ if(NOT TARGET kvserver)
 endif()
 find_program(python python3 REQUIRED)
 foreach(subject settings certificates commands request_log starts next_start figures kubernetes
-    slow_names strangers leaks container openapi messages late_disk pauses revocation stops)
+    slow_names strangers leaks container openapi messages late_disk pauses revocation stops
+    copies fstab)
   raft_register(operator.${subject}
     COMMAND ${python} -B ${CMAKE_CURRENT_SOURCE_DIR}/${subject}.py $<TARGET_FILE:kvserver>)
 endforeach()

@@ -32,6 +32,7 @@ PORT = take_ports(2)[0]
 IGNORED = {
     "sync *log/synced": "stale synced ends only understate what is durable",
     "rename */.no-such-file *": "it probes for a mount point, and always fails",
+    "rename */log/.birth *": "the former file stays, and is still true",
 }
 
 # The changes that no procedure needs to sync.
@@ -40,6 +41,8 @@ EXCUSED = {
     "removal */control": "it is a socket, which each start makes anew",
     "* */reserve": "it holds no data, and each start makes it anew",
     "* */.inodes": "without it, a start merely syncs all files again",
+    "* */log/*birth": "without it, the directory merely counts as no copy",
+    "removal */copied": "if it returns, the node merely catches up again",
     "* */kv.required": "each start makes it anew",
     "removal *.part": "it holds what was replaced, and the next restore removes it",
 }

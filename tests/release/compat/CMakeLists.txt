@@ -132,6 +132,8 @@ foreach(script rolling mixed)
 endforeach()
 compat_test(rolling.held own rolling.py ${server} ${last}/kvserver rocksdb 4)
 set_property(TEST ${test_prefix}compat.rolling.held PROPERTY FIXTURES_REQUIRED last_release)
+compat_test(own_ca own own_ca.py ${server} ${last}/kvserver memory)
+set_property(TEST ${test_prefix}compat.own_ca PROPERTY FIXTURES_REQUIRED last_release)
 if(TARGET operated_program)
   compat_test(raftctl own raftctl_surface.py
     $<TARGET_FILE:libraft_raftctl> $<TARGET_FILE:operated_program> ${last})

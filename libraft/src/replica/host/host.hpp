@@ -178,6 +178,8 @@ class Host : public TransportHandler, public Driver {
   FounderChoice& founder_choice() { return founder_choice_; }
   const Directories& connected() const { return connected_; }
 
+  /// Null unless the group runs here.
+  Replica* replica(GroupId group) const;
   HostDriver& driver() { return driver_; }
   IdentityKeeper& identity() { return identity_; }
   /// Its lines name the group, unless that is the default one.
@@ -193,7 +195,6 @@ class Host : public TransportHandler, public Driver {
 
   template <class Call>
   void for_each_replica(Call call) const;
-  Replica* replica(GroupId group) const;
   void pump(GroupId group);
   std::vector<const Replica*> working_replicas() const;
   std::optional<Refused> go_with(const Hello& hello);
