@@ -17,6 +17,7 @@ add_library(kvserver_http STATIC EXCLUDE_FROM_ALL
   cache/admission.cpp cache/cache.cpp cache/claims.cpp cache/group_backend.cpp
   cache/housekeeper.cpp cache/job.cpp cache/proposals.cpp cache/read_marks.cpp cache/reads.cpp
   cache/scheduler.cpp cache/wait_queues.cpp cache/watchers.cpp cache/writes.cpp
+  diagnosis/diagnosis.cpp
   http/client.cpp http/client_socket.cpp http/http_server.cpp http/io_loop.cpp http/pipeline.cpp
   http/problem.cpp http/request_reader.cpp http/response.cpp http/session.cpp http/silence.cpp
   http/tls.cpp http/tls_filter.cpp
@@ -74,6 +75,7 @@ add_subdirectory(clients)
 
 # kvctl is one unit, so that the client's headers are read once. It mostly waits, and -O1 is enough.
 add_executable(kvctl
+  diagnosis/diagnosis.cpp
   input/base64.cpp input/characters.cpp input/lines.cpp input/values.cpp
   kvctl/arguments.cpp kvctl/backup.cpp kvctl/cluster.cpp kvctl/connection.cpp kvctl/guard.cpp
   kvctl/import.cpp kvctl/keys.cpp kvctl/listed_key.cpp kvctl/lock.cpp kvctl/main.cpp

@@ -6,6 +6,7 @@
 #include <boost/json/object.hpp>
 #include <boost/json/serialize.hpp>
 #include <chrono>
+#include <ctime>
 #include <optional>
 #include <vector>
 
@@ -70,6 +71,10 @@ json::array connections(const raft::TransportStatus& transport) {
 void add_health(json::object& object, const raft::MemberStatus& member) {
   if (member.state != raft::MemberState::unknown) object["health"] = raft::to_string(member.state);
   if (!member.health) return;
+  // `health` names only the worst state.
+  if (member.health->is_short && member.state != raft::MemberState::silent) {
+    object["short_of_space"] = true;
+  }
   object["applied"] = member.health->applied.value;
   object["sync_us"] = microseconds(member.health->sync_time);
   object["apply_delay_us"] = microseconds(member.health->apply_delay);
@@ -198,6 +203,7 @@ json::object disk_object(const Facts& facts) {
   json::object object;
   if (facts.free_bytes) object["free_bytes"] = *facts.free_bytes;
   object["writes_paused"] = facts.status.shortage.has_value();
+  if (is_cluster_full(facts)) object["majority_full"] = true;
   return object;
 }
 
@@ -221,21 +227,7 @@ std::vector<Check> ready_checks(const Facts& facts, bool allows_full = false) {
           {"serving", facts.draining ? "shutting down" : ""}};
 }
 
-}  // namespace
-
-std::string_view to_string(raft::Role role) {
-  switch (role) {
-    case raft::Role::voter:
-      return "voter";
-    case raft::Role::learner:
-      return "learner";
-    case raft::Role::leaving:
-      return "leaving";
-  }
-  return "unknown";
-}
-
-Response status_document(const Facts& facts, const HttpCounters& http) {
+json::object status_object(const Facts& facts, const HttpCounters& http) {
   const raft::Status& status = facts.status;
   json::object body;
   body["id"] = status.id.value;
@@ -264,6 +256,7 @@ Response status_document(const Facts& facts, const HttpCounters& http) {
   body["last_index"] = status.last_index.value;
   body["pending_writes"] = status.pending_proposals;
   body["pending_reads"] = status.pending_reads;
+  if (facts.is_replaying) body["replaying"] = true;
   body["keys"] = facts.state.keys;
   body["bytes"] = facts.state.bytes;
   body["bytes_max"] = facts.state.limit;
@@ -294,10 +287,10 @@ Response status_document(const Facts& facts, const HttpCounters& http) {
   if (!status.version_waits_for.empty()) body["version_waits_for"] = status.version_waits_for;
   if (!status.change_waits_for.empty()) body["change_waits_for"] = status.change_waits_for;
   body["uptime_seconds"] = milliseconds(facts.uptime) / 1000;
-  return document(body);
+  return body;
 }
 
-Response cluster_document(const Facts& facts) {
+json::object cluster_object(const Facts& facts) {
   const raft::LoggedMembership& logged = facts.status.membership;
   const raft::Membership& membership = *logged.membership;
   json::object body;
@@ -315,8 +308,40 @@ Response cluster_document(const Facts& facts) {
                      {"outgoing", ids(membership.outgoing)}};
   }
   body["members"] = std::move(members);
-  Response response = document(body);
-  response.add("ETag", "\"" + raft::to_string(logged.index) + "\"");
+  return body;
+}
+
+}  // namespace
+
+std::string_view to_string(raft::Role role) {
+  switch (role) {
+    case raft::Role::voter:
+      return "voter";
+    case raft::Role::learner:
+      return "learner";
+    case raft::Role::leaving:
+      return "leaving";
+  }
+  return "unknown";
+}
+
+std::vector<diagnosis::Finding> problems_of(const Facts& facts, const HttpCounters& http) {
+  return diagnosis::diagnose(status_object(facts, http), cluster_object(facts), std::time(nullptr));
+}
+
+Response status_document(const Facts& facts, const HttpCounters& http) {
+  json::object body = status_object(facts, http);
+  json::array problems;
+  for (const auto& finding : diagnosis::diagnose(body, cluster_object(facts), std::time(nullptr))) {
+    problems.push_back(diagnosis::to_json(finding));
+  }
+  body["problems"] = std::move(problems);
+  return document(body);
+}
+
+Response cluster_document(const Facts& facts) {
+  Response response = document(cluster_object(facts));
+  response.add("ETag", "\"" + raft::to_string(facts.status.membership.index) + "\"");
   return response;
 }
 

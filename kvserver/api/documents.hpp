@@ -1,16 +1,20 @@
-// What a node says about itself and its cluster, as JSON and as lines of health. Pure functions.
+// What a node says about itself and its cluster, as JSON and as lines of health.
 #pragma once
 
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "kvserver/cache/facts.hpp"
+#include "kvserver/diagnosis/diagnosis.hpp"
 #include "kvserver/http/http_counters.hpp"
 #include "kvserver/http/problem.hpp"
 #include "kvserver/http/response.hpp"
 
 namespace kv {
 
+/// What `/v1/status` lists as `problems`.
+std::vector<diagnosis::Finding> problems_of(const Facts& facts, const HttpCounters& http);
 /// `/v1/status`.
 Response status_document(const Facts& facts, const HttpCounters& http = {});
 /// `/v1/cluster`.

@@ -76,6 +76,11 @@ constexpr char components[] = R"json({
     "max_version": {"type": "integer"}, "storage": {"type": "string"},
     "healing": {"type": "string"}, "files_unusable": {"type": "boolean"},
     "snapshot_failing": {"type": "boolean"},
+    "problems": {"type": "array", "items": {"type": "object",
+      "required": ["code", "severity", "message", "remedy"], "properties": {
+      "code": {"type": "string"}, "node": {"type": "integer"},
+      "severity": {"type": "string", "enum": ["critical", "error", "warning", "notice"]},
+      "message": {"type": "string"}, "detail": {"type": "string"}, "remedy": {"type": "string"}}}},
     "certificate": {"type": "object", "properties": {
       "name": {"type": "string"}, "expires_at": {"type": "integer"}}},
     "comparison": {"$ref": "#/components/schemas/Comparison"}}},

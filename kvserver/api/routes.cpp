@@ -144,8 +144,8 @@ std::span<const Route> routes() {
        "every change under the prefix, as it happens", Unbounded{watch_changes},
        "text/event-stream application/x-ndjson"},
       {"GET, HEAD", "/v1/status", status, read, "",
-       "this node: role, term, leader, indexes, peers, data and disk", Bounded{show_status},
-       "Status"},
+       "this node: problems, role, term, leader, indexes, peers, data and disk",
+       Bounded{show_status}, "Status"},
       {"GET, HEAD", "/v1/cluster", cluster, read, "",
        "members: addresses, roles (`leader`, `voter`, `learner`, `leaving`) and health; on the "
        "leader also lag and last contact",

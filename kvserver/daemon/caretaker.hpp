@@ -1,34 +1,43 @@
-// What a running node logs by itself now and then: why there is no leader, how far a snapshot has
-// come, and when space is short, the cache is full, its limit changes or the certificate ends.
+// What a running node logs by itself now and then: its problems, and how far a snapshot has come.
 #pragma once
 
 #include <boost/asio/steady_timer.hpp>
-#include <optional>
-#include <set>
+#include <map>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include <libraft/log_writer.hpp>
 #include <libraft/node.hpp>
 #include "kvserver/api/request_log.hpp"
 #include "kvserver/cache/cache.hpp"
+#include "kvserver/diagnosis/diagnosis.hpp"
 #include "kvserver/http/http_counters.hpp"
 
 namespace kv {
 
-/// Why no leader can be seen: which nodes cannot be reached, and the reason for each. Pure.
-std::string leaderless_line(const raft::TransportStatus& transport);
-
-/// What to say about space on the disk: a line when it has become short, and one when it has not
-/// been for a while. Around the limit it comes and goes, which nobody needs to read each time.
-class SpaceWatch {
+/// Decides what the log says of the node's problems. It reports one when it has lasted for its
+/// `log_delay`, when its message changes, and once a day. It reports the end only after five
+/// seconds, because a problem near its threshold comes and goes.
+class ProblemLog {
  public:
-  enum class News { none, short_of_space, recovered };
-  News look(bool is_full);
+  struct Lines {
+    std::vector<std::string> warnings;
+    std::vector<std::string> ends;
+  };
+  /// Call it once a second.
+  Lines update(const std::vector<diagnosis::Finding>& problems);
 
  private:
-  bool told_short_ = false;
-  unsigned looks_with_space_ = 0;  // In a row.
+  // The times count calls of update().
+  struct Entry {
+    std::uint64_t first_seen = 0;
+    std::uint64_t last_seen = 0;
+    std::uint64_t logged_at = 0;
+    std::string logged{};  // The last message in the log. Empty: there is none.
+  };
+  std::map<std::pair<std::string, std::uint64_t>, Entry> entries_;  // By code and node.
+  std::uint64_t now_ = 0;
 };
 
 /// Runs on the node's executor until destroyed or stopped, where stop() is called, too.
@@ -44,28 +53,16 @@ class Caretaker {
  private:
   void wait();
   void look();
-  void tell_leaderless(const raft::Status& status);
-  void tell_silence(const raft::Status& status);
+  void tell_problems(const Facts& facts);
   void tell_progress(const raft::Status& status);
-  void tell_space(const raft::Status& status);
-  void tell_full(const State& state);
-  void tell_limit(const State& state);
-  void tell_certificate();
 
   const Cache& cache_;
-  Backend& backend_;
   const HttpCounters& http_;
   RequestLog& requests_;
   const raft::LogWriter& log_;
   boost::asio::steady_timer timer_;
-  std::set<raft::NodeId> silent_;
-  SpaceWatch space_;
-  SpaceWatch fullness_;
-  std::uint64_t limit_seen_;  // At the last look,
-  std::uint64_t limit_told_;  // and in the last line about it.
+  ProblemLog problems_;
   std::uint64_t looks_ = 0;
-  unsigned leaderless_ = 0;             // Looks in a row without a leader.
-  std::uint64_t certificate_told_ = 0;  // For the last time, in seconds since 1970.
 };
 
 }  // namespace kv

@@ -1,17 +1,19 @@
-// `kvctl status`: queries the node at each given URL. For members without a URL, it shows the
-// health that the queried nodes report.
+// `kvctl status`: queries the node at each given URL, and merges the problems that they list. It
+// adds what no node can know: that a URL fails, and that two running voters miss each other.
 #include <boost/algorithm/string/join.hpp>
+#include <cstring>
 #include <ctime>
 #include <future>
-#include <set>
 
-#include <libraft/status.hpp>
+#include "kvserver/diagnosis/diagnosis.hpp"
 #include "kvserver/kvctl/commands.hpp"
 
 namespace kvctl {
 namespace {
 
 namespace json = boost::json;
+using kv::diagnosis::Finding;
+using kv::diagnosis::Severity;
 
 constexpr const char* is_foreign = "is not a kvserver";
 
@@ -21,14 +23,15 @@ struct Probe {
   std::string address;
   json::value status{};
   json::value cluster{};
-  std::string problem{};
+  std::string problem{};  // Why the URL does not serve, unless `findings` says that.
+  std::vector<Finding> findings{};
 };
 
 // NOLINTNEXTLINE(bugprone-exception-escape): as for Probe.
 struct Health {
-  std::vector<std::string> problems;
-  std::vector<std::string> warnings;  // Conditions that will stop a node later.
-  std::string summary;                // Shown if the cluster has no problems.
+  std::vector<Finding> problems;
+  std::vector<Finding> warnings;  // Conditions that will stop a node later.
+  std::string summary;            // Shown if the cluster has no problems.
   json::array nodes;
   Exit failure = Exit::unhealthy;  // The exit code if there are problems.
 };
@@ -46,6 +49,20 @@ std::string failed_checks(const std::string& page) {
   return reasons.empty() ? page : boost::algorithm::join(reasons, ", ");
 }
 
+// A node before 0.15.0 lists no problems, so kvctl finds them in its documents.
+std::vector<Finding> findings_of(const Probe& each) {
+  const json::value* const listed = each.status.as_object().if_contains("problems");
+  if (listed == nullptr)
+    return kv::diagnosis::diagnose(each.status, each.cluster, std::time(nullptr));
+  std::vector<Finding> findings;
+  for (const json::value& item : listed->as_array()) {
+    findings.push_back(kv::diagnosis::from_json(item));
+  }
+  return findings;
+}
+
+bool has_storage(const Probe& each) { return field(each.status, "storage") == "ok"; }
+
 Probe probe(const Cache::Node& node, const Cache& all) {
   Cache cache = client_for(node, all);
   Probe found{node.host + ":" + node.port};
@@ -53,7 +70,8 @@ Probe probe(const Cache::Node& node, const Cache& all) {
     json::object status = document(cache, {.path = "/v1/status"});
     found.cluster = document(cache, {.path = "/v1/cluster"});
     found.status = std::move(status);
-    cache.request({.path = "/readyz"});
+    found.findings = findings_of(found);
+    if (has_storage(found)) cache.request({.path = "/readyz"});
   } catch (const Cache::Error& error) {
     if (error.status == 401 || error.status == 403) throw;
     found.problem = error.status == 0 ? "does not answer (" + error.detail + ")"
@@ -78,7 +96,8 @@ std::vector<Probe> probe_all(const Cache& cache) {
 // and a follower ranks above a node that has no leader.
 int knowledge_of(const Probe& each) {
   if (each.status.is_null()) return 0;
-  if (field(each.status, "role") == "leader") return each.problem.empty() ? 4 : 2;
+  const bool is_ready = each.problem.empty() && has_storage(each);
+  if (field(each.status, "role") == "leader") return is_ready ? 4 : 2;
   return field(each.status, "leader") != "0" ? 3 : 1;
 }
 
@@ -88,48 +107,33 @@ bool is_probe_of(const Probe& each, const json::value& member) {
   return each.address == http || each.address.ends_with("//" + http);
 }
 
-// Returns a warning about the node's earliest-expiring certificate, or "" if that certificate is
-// valid for more than 30 days.
-std::string expiry_warning(const json::value& certificate) {
-  const auto left = certificate.at("expires_at").to_number<std::int64_t>() - std::time(nullptr);
-  const std::string when = raft::expiry_warning(left);
-  if (when.empty()) return {};
-  const std::string name = field(certificate, "name");
-  if (name == "this node's certificate") {
-    return "its certificate" + when +
-           "; run kvserver certificates --renew, and copy the new files over those of the node";
+// Adds a problem once, however many nodes report it. `is_own`: it is about the reporting node.
+void add_finding(const Finding& finding, bool is_own, Health& health) {
+  if (finding.severity == Severity::notice) return;
+  auto& list = finding.severity == Severity::warning ? health.warnings : health.problems;
+  const auto known = std::ranges::find(list, finding.message, &Finding::message);
+  if (known == list.end()) {
+    list.push_back(finding);
+  } else if (is_own) {
+    *known = finding;
+  } else if (finding.code == "change_waits" &&
+             known->detail.find(finding.detail) == std::string::npos) {
+    known->detail += (known->detail.empty() ? "" : ", ") + finding.detail;
   }
-  return name + when + "; replace it as \"Rotating certificates\" in security.md describes";
 }
 
-void add_warnings(const json::value& status, Health& health) {
-  if (status.is_null()) return;
-  const std::string id = field(status, "id");
-  if (field(status, "files_unusable") == "true") {
-    health.warnings.push_back(
-        "node " + id +
-        " cannot use or reload a changed file, so its next start would fail; correct "
-        "the file that journalctl -p err -u kvserver@" +
-        id + " names");
-  }
-  if (field(status, "snapshot_failing") == "true") {
-    health.warnings.push_back(
-        "node " + id +
-        " cannot write a snapshot; correct the cause that journalctl -p err -u kvserver@" + id +
-        " names");
-  }
-  if (const json::value* const connections = status.as_object().if_contains("connections")) {
-    for (const json::value& peer : connections->as_array()) {
-      if (field(peer, "dial_fails") != "true") continue;
-      health.warnings.push_back("node " + id + " cannot dial node " + field(peer, "id") + " at " +
-                                field(peer, "raft") +
-                                ", so it cannot fetch a snapshot from there; check the firewall "
-                                "and that address");
+// Any node may be cut off or behind, so only `best` judges the leadership and the other members.
+void merge_findings(const Probe& best, const std::vector<Probe>& probes, Health& health) {
+  for (const Finding& finding : best.findings) add_finding(finding, false, health);
+  for (const Probe& each : probes) {
+    for (const Finding& finding : each.findings) {
+      const bool is_own = std::to_string(finding.node) == field(each.status, "id");
+      if (is_own || finding.severity == Severity::warning || finding.code == "cache_full" ||
+          finding.code == "snapshot_needed") {
+        add_finding(finding, is_own, health);
+      }
     }
   }
-  const json::value* const certificate = status.as_object().if_contains("certificate");
-  const std::string expiry = certificate != nullptr ? expiry_warning(*certificate) : "";
-  if (!expiry.empty()) health.warnings.push_back("node " + id + ": " + expiry);
 }
 
 // Returns the Raft address of the voter `to` if `from` does not hear that voter although it has had
@@ -146,111 +150,58 @@ std::string unheard_address(const Probe& from, const Probe& to) {
 // Warns of each pair of voters that both answer kvctl, but do not hear each other. The leader may
 // hear both, so its view does not show this.
 void warn_of_cut_links(const std::vector<Probe>& probes, Health& health) {
-  std::set<std::string> warnings;  // Several URLs may lead to one node.
   for (const Probe& one : probes) {
     for (const Probe& other : probes) {
       if (field(one.status, "id") >= field(other.status, "id")) continue;
       const Row addresses{unheard_address(other, one), unheard_address(one, other)};
       if (addresses[0].empty() || addresses[1].empty()) continue;
-      warnings.insert("the voters " + field(one.status, "id") + " and " +
-                      field(other.status, "id") +
-                      " cannot reach each other, so an election may fail; check the network and "
-                      "the firewall between " +
-                      boost::algorithm::join(addresses, " and "));
+      add_finding({.code = "link_cut",
+                   .severity = Severity::warning,
+                   .message = "the voters " + field(one.status, "id") + " and " +
+                              field(other.status, "id") +
+                              " cannot reach each other, so an election may fail",
+                   .remedy = "check the network and the firewall between " +
+                             boost::algorithm::join(addresses, " and ")},
+                  false, health);
     }
   }
-  health.warnings.insert(health.warnings.end(), warnings.begin(), warnings.end());
 }
 
-// Warns of a change of members or a promotion that waits, and names the missing links.
-void warn_of_waiting_change(const Probe& best, const std::vector<Probe>& probes, Health& health) {
-  const std::string why = field(best.status, "change_waits_for");
-  if (why == "-") return;
-  std::set<std::string> links;  // Several URLs may lead to one node.
-  for (const Probe& each : probes) {
-    if (field(each.status, "change_waits_for") == "-") continue;
-    const std::string id = field(each.status, "id");
-    for (const json::value& member : each.cluster.at("members").as_array()) {
-      if (field(member, "health") != "silent") continue;
-      links.insert("; node " + id + " does not hear node " + field(member, "id") + " at " +
-                   field(member, "raft"));
-    }
-  }
-  health.warnings.push_back(why + boost::algorithm::join(links, "") +
-                            "; keep all members running, and check the network and the firewall");
-}
-
-// Returns a size in a node's status. 0: the node has not answered, or does not report it.
-std::uint64_t size_in(const json::value& status, const char* name) {
-  const std::string text = field(status, name);
-  return text == "-" ? 0 : std::stoull(text);
-}
-
-// Warns of each voter in `health.nodes` whose --max-data would refuse or evict keys once it leads.
-void warn_of_small_limits(const json::value& best, Health& health) {
-  const std::uint64_t data = size_in(best, "bytes");
-  std::uint64_t usual = 0;
-  for (const json::value& node : health.nodes) {
-    if (field(node, "role") == "leader") usual = size_in(node.at("status"), "max_data");
-  }
-  for (const json::value& node : health.nodes) {
-    const std::uint64_t limit = size_in(node.at("status"), "max_data");
-    // The last write takes a full cache a little above its limit, and hosts' defaults differ.
-    const bool is_exceeded = data >= limit + limit / 8;
-    if (!is_voter(node) || limit == 0 || (!is_exceeded && 2 * limit >= usual)) continue;
-    health.warnings.push_back(
-        "node " + field(node, "id") + " has a --max-data of " + size_text(limit) +
-        (is_exceeded ? ", below the data size of " + size_text(data)
-                     : ", less than half of the leader's " + size_text(usual)) +
-        "; raise it, because it applies to the whole cluster while that node leads");
-  }
-}
-
-// Returns the ids of the members to which the leader has failed to send a snapshot. Only the leader
-// reports this, so its report is used even if it fails its readiness check (say, on a full disk).
-std::set<std::string> failed_snapshots(const std::vector<Probe>& probes) {
-  std::set<std::string> ids;
-  for (const Probe& each : probes) {
-    if (field(each.status, "role") != "leader") continue;
-    for (const json::value& member : each.cluster.at("members").as_array()) {
-      if (field(member, "snapshot_failed") == "true") ids.insert(field(member, "id"));
-    }
-  }
-  return ids;
+std::vector<std::string> messages_of(const std::vector<Finding>& findings) {
+  std::vector<std::string> messages(findings.size());
+  std::ranges::transform(findings, messages.begin(), &Finding::message);
+  return messages;
 }
 
 // Adds the member's table row and any problem to `health`, and removes the member's probes from
 // `probes`.
-void judge_member(const json::value& member, bool lacks_snapshot, std::vector<Probe>& probes,
-                  Health& health) {
+void judge_member(const json::value& member, std::vector<Probe>& probes, Health& health) {
   const auto is_its = [&](const Probe& each) { return is_probe_of(each, member); };
   const auto found = std::ranges::find_if(probes, is_its);
   const Probe own = found != probes.end() ? *found : Probe{};
   std::erase_if(probes, is_its);
-  const std::string state = field(member, "health");
-  std::string problem = own.problem;
-  if (state != "silent" && lacks_snapshot) {
-    problem = state == "storage_full" ? "needs a snapshot, but has no room for it"
-                                      : "needs a snapshot, but the last attempt to send one failed";
-  }
-  if (problem.empty() && state != "ok" && state != "-") {
-    problem = state == "storage_full" ? "lacks disk space or file descriptors" : "is " + state;
-  }
-  if (problem.empty() && field(own.status, "full") == "true") {
-    problem = "rejects writes, because the cache is full";
+  const auto id = member.at("id").to_number<std::uint64_t>();
+  if (!own.problem.empty()) {
+    // If kvctl gets no answer either, it has the more exact cause.
+    std::erase_if(health.problems, [&](const Finding& each) {
+      return own.status.is_null() && each.code == "silent" && each.node == id;
+    });
+    health.problems.push_back({.code = "url_fails",
+                               .node = id,
+                               .message = "node " + field(member, "id") + " " + own.problem});
   }
   json::object node = member.as_object();
   node["status"] = own.status;
-  add_warnings(own.status, health);
   // Just after a bootstrap, a member may not have announced its HTTP address yet. Show the address
   // at which it answered.
   if (field(member, "http") == "-" && !own.address.empty()) {
     const std::size_t scheme = own.address.find("://");
     node["http"] = own.address.substr(scheme == std::string::npos ? 0 : scheme + 3);
   }
-  if (!problem.empty()) {
-    node["problem"] = problem;
-    health.problems.push_back("node " + field(member, "id") + " " + problem);
+  const auto problem = std::ranges::find(health.problems, id, &Finding::node);
+  if (problem != health.problems.end()) {
+    const std::string& message = problem->message;
+    node["problem"] = message.substr(message.find(' ', std::strlen("node ")) + 1);
   }
   health.nodes.push_back(std::move(node));
 }
@@ -268,33 +219,26 @@ Health judge(std::vector<Probe> probes) {
       }
       each = {each.address, {}, {}, "is not in the cluster of " + best.address};
     }
-    const std::string leader = field(best.status, "leader");
-    if (leader == "0") health.problems.emplace_back("there is no leader");
+    merge_findings(best, probes, health);
     warn_of_cut_links(probes, health);
-    warn_of_waiting_change(best, probes, health);
-    const std::set<std::string> stuck = failed_snapshots(probes);
     for (const json::value& member : best.cluster.at("members").as_array()) {
-      judge_member(member, stuck.contains(field(member, "id")), probes, health);
+      judge_member(member, probes, health);
     }
-    warn_of_small_limits(best.status, health);
-    const json::value* const comparison = best.status.as_object().if_contains("comparison");
-    if (comparison != nullptr && field(*comparison, "verdict") == "split") {
-      health.problems.push_back("the data of the nodes " + field(*comparison, "differing") +
-                                " differs, and no majority decides");
-    }
+    std::ranges::stable_sort(health.problems, {}, &Finding::node);
+    const std::string leader = field(best.status, "leader");
     health.summary = std::to_string(health.nodes.size()) +
                      (health.nodes.size() == 1 ? " member" : " members") + ", node " + leader +
                      " leads, cluster version " + field(best.status, "cluster_version");
   }
   for (const Probe& each : probes) {
-    health.problems.push_back(each.address + " " +
-                              (each.problem.empty() ? "is not a member" : each.problem));
+    const std::string problem = each.problem.empty() ? "is not a member" : each.problem;
+    health.problems.push_back({.code = "url_fails", .message = each.address + " " + problem});
   }
   return health;
 }
 
 void print_health(const Health& health) {
-  const std::string problems = boost::algorithm::join(health.problems, "; ");
+  const std::string problems = boost::algorithm::join(messages_of(health.problems), "; ");
   print(escaped(problems.empty() ? "healthy: " + health.summary : "unhealthy: " + problems) + "\n");
   if (health.nodes.empty()) return;
   std::vector<Row> rows{{"NODE", "ROLE", "HEALTH", "HTTP", "APPLIED", "KEYS", "DATA", "VERSION"}};
@@ -309,8 +253,13 @@ void print_health(const Health& health) {
   }
   print("\n");
   print_table(rows);
-  if (!health.warnings.empty()) print("\n");
-  for (const std::string& warning : health.warnings) print("warning: " + escaped(warning) + "\n");
+  std::string advice;
+  for (const Finding& each : health.problems) {
+    if (!each.remedy.empty()) advice += "problem: " + escaped(to_string(each)) + "\n";
+  }
+  for (const Finding& each : health.warnings)
+    advice += "warning: " + escaped(to_string(each)) + "\n";
+  if (!advice.empty()) print("\n" + advice);
 }
 
 }  // namespace
@@ -324,8 +273,10 @@ Exit show_status(Cache& cache, const Arguments& arguments) {
     health = judge(probe_all(cache));
   }
   if (arguments.has("json")) {
-    const json::array problems(health.problems.begin(), health.problems.end());
-    const json::array warnings(health.warnings.begin(), health.warnings.end());
+    json::array problems;
+    json::array warnings;
+    for (const Finding& each : health.problems) problems.emplace_back(each.message);
+    for (const Finding& each : health.warnings) warnings.emplace_back(to_string(each));
     print_json({{"healthy", problems.empty()},
                 {"problems", problems},
                 {"warnings", warnings},

@@ -319,7 +319,7 @@ def a_watch_and_the_status_follow_a_dead_node(kvctl: Kvctl, cluster: Cluster) ->
          [0, [("put", "seen/b"), ("delete", "seen/a")]])
     same(kvctl(f"watch seen/ --from={put} --count=1 --keys"), b"%d  put  seen/a\n" % put)
     await_verdict(kvctl, cluster, r"node 1 does not answer \(Connection refused\)")
-    await_verdict(kvctl, cluster, "node 1 is silent", f"--urls={urls(others)}")
+    await_verdict(kvctl, cluster, "node 1 does not answer", f"--urls={urls(others)}")
     first.start()
     kvctl(HEALTHY)
 
@@ -372,7 +372,10 @@ def a_backup_is_restored_and_a_split_settled(kvctl: Kvctl, cluster: Cluster) -> 
         kvctl(f"{HEALTHY} {there}")
         code, output, _ = kvctl.run(f"compare --json {there}")
         same([code, json.loads(output)["verdict"]], [8, "split"])
-        await_verdict(kvctl, cluster, r"the data of the nodes \[1,2\] differs.*", there)
+        await_verdict(kvctl, cluster, "the nodes have different data, and no majority decides",
+                      there)
+        matches(kvctl.run(f"status {there}")[1],
+                r".*\nproblem: [^\n]*the nodes \[1,2\] differs[^\n]*kvctl trust.*")
         matches(kvctl(f"trust 1 {there}"), r"outvoted at index \d+; differing: \[2\]\n")
         pair.wait(lambda: kvctl(f"get saved --urls={second.http}") == b"the-right-value",
                   "node 2 heals")
@@ -382,8 +385,9 @@ def without_a_majority_the_reason_is_given(kvctl: Kvctl, cluster: Cluster) -> No
     cluster.hand_over(cluster.nodes[1])
     for node in cluster.nodes[1:]:
         node.stop(kill=True)
-    await_verdict(kvctl, cluster, r"there is no leader; node 1 is not ready \(the majority is lost"
-                  r"[^;]* reaches 1\); node 2 does not answer .*; node 3 does not answer .*")
+    await_verdict(kvctl, cluster, "there is no majority, so reads and writes fail; "
+                  r"node 1 is not ready \(the majority is lost[^;]* reaches 1\); "
+                  "node 2 does not answer .*; node 3 does not answer .*")
     kvctl.fails(4, "no_leader", "members remove 3 --patience=0 --timeout=4m")
     same(kvctl("get saved --stale"), b"the-right-value")
     cluster.nodes[0].stop(kill=True)

@@ -5,6 +5,7 @@ raft_test(http_test QUICK
     cache_test.cpp
     claims_test.cpp
     data_folder_test.cpp
+    diagnosis_test.cpp
     documents_test.cpp
     fake_backend.cpp
     find_cluster_test.cpp

@@ -4,7 +4,6 @@
 #include <boost/json/parse.hpp>
 #include <catch2/catch.hpp>
 
-#include "kvserver/daemon/caretaker.hpp"
 #include "kvserver/daemon/find_cluster.hpp"
 
 namespace kv::documents_cases {
@@ -277,31 +276,6 @@ TEST_CASE("a node without a quorum is alive", "[http][documents][O08]") {
   facts.status.is_member = false;
   CHECK(live_document(facts).status == 200);
   CHECK(health_document(facts).status == 503);
-}
-
-TEST_CASE("the line about a missing leader names who cannot be reached", "[http][caretaker]") {
-  raft::TransportStatus transport;
-  transport.peers = {{{2}, "127.0.0.1:7002", true, ""},
-                     {{3}, "127.0.0.1:7003", false, "Connection refused"}};
-  CHECK(leaderless_line(transport) ==
-        "no leader: 1 of 2 other nodes are connected; cannot reach node 3 at 127.0.0.1:7003 "
-        "(Connection refused); start or reconnect those nodes; only if a majority is lost for "
-        "good, see kvserver help recover");
-}
-
-// A line per second would drown all others, and around the limit there would be one per look.
-TEST_CASE("space is spoken of when it gets short and when it stays enough", "[http][caretaker]") {
-  using News = SpaceWatch::News;
-  SpaceWatch watch;
-  for (int look = 0; look < 10; ++look) CHECK(watch.look(false) == News::none);
-  CHECK(watch.look(true) == News::short_of_space);
-  for (int look = 0; look < 10; ++look) CHECK(watch.look(true) == News::none);
-  for (int look = 0; look < 4; ++look) CHECK(watch.look(false) == News::none);
-  CHECK(watch.look(true) == News::none);
-  for (int look = 0; look < 4; ++look) CHECK(watch.look(false) == News::none);
-  CHECK(watch.look(false) == News::recovered);
-  CHECK(watch.look(false) == News::none);
-  CHECK(watch.look(true) == News::short_of_space);
 }
 
 }  // namespace kv::documents_cases

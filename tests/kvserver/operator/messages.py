@@ -33,7 +33,7 @@ def expect_no_warning(node: Node) -> None:
     times = [datetime.datetime.fromisoformat(line[0].rstrip("Z")) for line in lines]
     for time, (_, level, text) in zip(times, lines):
         is_late = (time - times[0]).total_seconds() >= 10
-        is_stall = re.search("stood still|does not answer|no leader:|entries wait|log takes", text)
+        is_stall = re.search("stood still|does not answer|no_leader:|entries wait|log takes", text)
         expect(level == "info" or is_stall or is_late, f"{node} warns: {text}")
 
 
@@ -80,9 +80,9 @@ def test_the_leader_reports_a_dead_member(one: Node) -> None:
     dead = nodes[0]
     name = f"node {dead.status()['id']}"
     dead.stop(kill=True)
-    wait_logged(leader, f"warning server: {name} does not answer")
+    wait_logged(leader, f"warning server: silent: {name} does not answer")
     dead.start()
-    wait_logged(leader, f"{name} answers again")
+    wait_logged(leader, f"resolved: {name} does not answer")
 
 
 def test_the_advised_command_replaces_a_node(one: Node) -> None:

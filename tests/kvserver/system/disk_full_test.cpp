@@ -60,7 +60,8 @@ TEST_CASE("a leader whose disk is full hands over, passes writes on and loses no
 
   cluster.switch_disk(full, "full", true);
   wait_full(cluster, full);
-  cluster.wait_logged(full, "this node cannot write");
+  const std::string problem = "node " + std::to_string(full) + " lacks disk space";
+  cluster.wait_logged(full, "disk_full: " + problem);
   // The others have room, and are a majority. Here nothing new can be applied meanwhile.
   load.wait_more(some_writes);
   wait_for("another node leads", [&] { return cluster.wait_leader() != full; });
@@ -79,9 +80,9 @@ TEST_CASE("a leader whose disk is full hands over, passes writes on and loses no
   REQUIRE(cluster.client(full).put("/v1/kv/after", "x").status == 201);
   load.wait_more(some_writes);
   const Written written = load.stop();
-  cluster.wait_logged(full, "this node can write again");
-  CHECK(times(cluster.log(full), "this node cannot write") == 1);
-  CHECK(times(cluster.log(full), "this node can write again") == 1);
+  cluster.wait_logged(full, "resolved: " + problem);
+  CHECK(times(cluster.log(full), "disk_full: " + problem) == 1);
+  CHECK(times(cluster.log(full), "resolved: " + problem) == 1);
   CHECK(times(cluster.log(full), "DB::Open() failed") <= 1);
   require_all_there(cluster, written);
 

@@ -124,7 +124,7 @@ TEST_CASE("a refusal of an evictable key shows in the log", "[system][space][evi
   CHECK(client.put("/v1/kv/large?ttl=1h", std::string(200'000, 'v')).status == 507);
   CHECK(client.put("/v1/kv/fits?ttl=1h", std::string(140'000, 'v')).status == 201);
   CHECK(client.get("/v1/kv/fits").status == 200);
-  cluster.wait_logged(1, "the cache is full");
+  cluster.wait_logged(1, "node 1 has refused a write for lack of room");
 }
 
 // 42 MiB is the default limit in 256 MiB of memory.

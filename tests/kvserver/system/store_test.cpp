@@ -129,9 +129,8 @@ TEST_CASE("a limit that changes with the leader shows in the log", "[system][sta
   }
   for (const int leader : {1, 2}) {
     const int follower = 3 - leader;
-    const std::string warning = "the limit on data is now " + limit_of(leader) +
-                                ", the leader's --max-data, but this node's is " +
-                                limit_of(follower);
+    const std::string warning =
+        "has a --max-data of " + limit_of(follower) + ", but the leader's is " + limit_of(leader);
     wait_for(warning, [&] {
       const std::string target = "{\"to\":" + std::to_string(leader) + "}";
       return has_status(cluster.client(leader).post("/v1/cluster/leader", target), {204}, {409}) &&

@@ -103,14 +103,15 @@ const Layers& server_layers() {
       {"cache", {"store"}},
       {"http", {}},
       {"input", {}},
-      {"api", {"store", "cache", "http", "input"}},
+      {"diagnosis", {}},
+      {"api", {"store", "cache", "http", "input", "diagnosis"}},
       {"api/ui", {"api"}},
       {"legacy", {}},
       {"config", {"store", "input", "api"}},
-      {"daemon", {"store", "cache", "http", "input", "api", "legacy", "config"}},
+      {"daemon", {"store", "cache", "http", "input", "diagnosis", "api", "legacy", "config"}},
       {"commands", {"store", "http", "input", "api", "legacy", "config", "daemon"}},
       {"clients", {}},
-      {"kvctl", {"input", "clients"}},
+      {"kvctl", {"input", "diagnosis", "clients"}},
   };
   return table;
 }

@@ -57,6 +57,12 @@ TEST_CASE("the manual lists every exit code", "[tidy][tables]") {
               matches_in(text_of("kvserver/config/exit_code.hpp"), R"(int \w+ = (\d+);)"));
 }
 
+TEST_CASE("the manual lists every problem of a node", "[tidy][tables]") {
+  expect_rows("docs/server/troubleshooting.md",
+              R"(\n\| `(\w+)` \| `(?:critical|error|warning|notice)`)",
+              matches_in(text_of("kvserver/diagnosis/diagnosis.cpp"), R"re(\.code = "(\w+)")re"));
+}
+
 TEST_CASE("the manual lists every metric", "[tidy][tables]") {
   expect_rows(
       "docs/server/monitoring.md", R"(\n\| `((?:kv|raft|process)_\w+)` \|)",
