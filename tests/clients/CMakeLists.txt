@@ -45,7 +45,8 @@ raft_register(clients.npm
 raft_register(clients.foreign_pages
   COMMAND ${python} -B ${CMAKE_CURRENT_SOURCE_DIR}/foreign_pages.py $<TARGET_FILE:kvserver>)
 raft_register(clients.dashboard
-  COMMAND ${python} -B ${CMAKE_CURRENT_SOURCE_DIR}/dashboard.py $<TARGET_FILE:kvserver>)
+  COMMAND ${python} -B ${CMAKE_CURRENT_SOURCE_DIR}/dashboard.py $<TARGET_FILE:kvserver>
+          $<TARGET_FILE:slow_sync_shim>)
 
 add_dependencies(raft_tests libraft_core libraft_raft libraft_sim kvctl)  # The packages hold them.
 raft_register(clients.release

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""dashboard.py KVSERVER [CASE...]: the dashboard in a real browser. Its cases are dashboard_*.py.
+"""dashboard.py KVSERVER SHIM [CASE...]: the dashboard in a browser. Its cases are dashboard_*.py.
 
 Catches a page that shows old data as current, hides a failure, or loses what the user has typed.
 """
@@ -12,23 +12,26 @@ import sys
 import dashboard_access
 import dashboard_keys
 import dashboard_outages
+import dashboard_problems
+import dashboard_saves
 from browser import Browser
 from dashboard_visit import ADMIN, SHOP, Visit, founded
 from rig.checks import run_cases, skip
 from rig.process import scratch
 
 TOKENS = f"admin {ADMIN}\nwrite {SHOP} prefix=shop/\nanonymous read prefix=pub/\n"
-CASES = dashboard_access.CASES + dashboard_keys.CASES + dashboard_outages.CASES
+CASES = (dashboard_access.CASES + dashboard_keys.CASES + dashboard_saves.CASES
+         + dashboard_outages.CASES + dashboard_problems.CASES)
 
 
-def main(kvserver: str, *only: str) -> str | int:
+def main(kvserver: str, shim: str, *only: str) -> str | int:
     for tool in ("chromedriver", "nginx"):
         if not shutil.which(tool):
             return skip(f"{tool} is missing; tests/run --long installs it")
     with scratch() as folder, contextlib.closing(Browser(folder)) as browser, \
             founded(kvserver, folder, 1, TOKENS) as cluster:
-        return run_cases(CASES, Visit(browser, cluster.nodes[0]), only)
+        return run_cases(CASES, Visit(browser, cluster.nodes[0], shim), only)
 
 
 if __name__ == "__main__":
-    sys.exit(main(*sys.argv[1:]) if sys.argv[1:] else __doc__)
+    sys.exit(main(*sys.argv[1:]) if sys.argv[2:] else __doc__)

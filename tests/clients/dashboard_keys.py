@@ -1,7 +1,6 @@
 """The dashboard's list of keys, its editor and its figures, on one node."""
 from __future__ import annotations
 
-import itertools
 import json
 import threading
 
@@ -301,19 +300,35 @@ def a_pin_is_shown_and_kept(visit: Visit) -> None:
         same(visit.await_value("page", "brief", node).get("X-KV-Pin"), None)
 
 
-def a_full_cache_names_its_pins(visit: Visit) -> None:
-    with visit.cluster(1, flags=["--max-data=1MiB"]) as cluster:
-        (node,) = cluster.nodes
-        numbers = itertools.count()
-        visit.open(f"http://{node.http}/ui")
+def odd_names_can_be_told_apart_and_searched(visit: Visit) -> None:
+    browser, ends = visit.browser, "k" * 100
+    for name in ("%20%20", f"{ends}a{ends}", f"{ends}b{ends}", "%ff/ann", "%ff/bob"):
+        visit.put(f"odd/{name}", "")
+    with visit.as_admin("odd/"):
+        for part in ("␣␣", "kkkkakkkk", "kkkkbkkkk"):
+            browser.wait_text("#keys", part)
+        browser.click("#keys .group")
+        browser.wait_text("#keys", "ann")
+        browser.type("#find", "b")
+        browser.wait_text("#keys li:only-child", "bob")
 
-        def is_refused() -> bool:
-            target = f"/v1/kv/{next(numbers)}?ttl=1h&pin=true"
-            return node.ask("PUT", target, "v" * 200_000).status == 507
 
-        visit.browser.wait(is_refused, "the cache is full")
-        visit.browser.wait_text("#health", "The cache is full")
-        visit.browser.wait_text("#reason", f"{node.status()['keys']} pinned keys cannot be evicted")
+def a_time_is_not_rounded_down_by_a_third(visit: Visit) -> None:
+    visit.put("pub/hours", "", "ttl=179m")
+    visit.open(f"http://{visit.node.http}/ui#pub/&pub/hours")
+    visit.browser.wait_text("#lives", "Expires in 2 h 5")
+
+
+def on_a_phone_the_results_follow_the_search_and_a_key_closes(visit: Visit) -> None:
+    browser = visit.browser
+    visit.put("phone/key", "text")
+    with visit.as_admin("phone/&phone/key"), browser.screen(320, 640):
+        browser.wait_text("#value", "text")
+        tops = browser.run("return ['one', 'find', 'list'].map((id) =>"
+                           "document.getElementById(id).getBoundingClientRect().top)")
+        same(tops, sorted(tops))
+        browser.click("#close")
+        browser.wait(lambda: not browser.has("#one"), "the key closes")
 
 
 def at_cluster_version_4_a_save_keeps_the_deadline(visit: Visit) -> None:
@@ -335,5 +350,7 @@ CASES = [a_size_has_one_suffix, the_list_and_the_open_key_follow_each_change, a_
          a_closed_dialog_still_reports_and_runs_once, text_that_is_typed_during_a_save_stays,
          a_double_click_saves_once, a_save_whose_response_is_lost_is_no_conflict,
          a_long_key_leaves_room_for_its_value, the_keyboard_never_loses_the_focus,
-         a_pin_is_shown_and_kept, a_full_cache_names_its_pins,
+         a_pin_is_shown_and_kept, odd_names_can_be_told_apart_and_searched,
+         a_time_is_not_rounded_down_by_a_third,
+         on_a_phone_the_results_follow_the_search_and_a_key_closes,
          at_cluster_version_4_a_save_keeps_the_deadline]

@@ -3,11 +3,12 @@ from __future__ import annotations
 
 import json
 import pathlib
+import re
 import signal
 import sys
 
 from common import same
-from dashboard_visit import WRITING_BUTTONS, Visit
+from dashboard_visit import ADMIN, WRITING_BUTTONS, Visit
 from front import Exchange
 from rig.checks import expect
 from rig.ports import HOST
@@ -79,11 +80,12 @@ def without_a_majority_it_says_that_reads_and_writes_fail(visit: Visit) -> None:
         browser.run(RECORD_HEADLINES)
         for node in (first, second):
             node.stop(kill=True)
-        browser.wait_text("#health", "No majority: reads and writes fail.")
-        browser.wait_text("#reason", f"Nodes {first.number} and {second.number} do not answer.")
-        same([text for text in browser.run("return headlines") if "do not answer" in text], [])
+        browser.wait_text("#health", "There is no majority, so reads and writes fail. "
+                          f"Node {first.number} does not answer. Node {second.number} does not")
+        same([text for text in browser.run("return headlines")
+              if text.count("does not answer") == 2 and "no majority" not in text], [])
         for part in ("figures", "list", "one"):
-            browser.wait_text(f"#{part}-age", f"s ago. Node {leader.number} has no leader.")
+            browser.wait_text(f"#{part}-age", "s ago. There is no majority")
         expect(not browser.has(WRITING_BUTTONS), "a button that writes is enabled")
 
         # The node's own copy can still be looked at, but it proves no key's absence.
@@ -165,17 +167,34 @@ def behind_the_nginx_of_the_manual_a_dead_node_is_shown(visit: Visit) -> None:
         browser.wait_text("#value", "newest")
 
 
-def below_cluster_version_4_it_says_that_writes_fail(visit: Visit) -> None:
-    """Only the data of an older release could bring a real node into this state."""
+def after_a_move_the_prompt_for_the_token_names_the_dead_node(visit: Visit) -> None:
+    browser = visit.browser
+    with visit.cluster(3, f"admin {ADMIN}\n", ["--join-token-file=tokens"]) as cluster:
+        first = cluster.nodes[0]
+        visit.open(f"http://{first.http}/ui#user/")
+        visit.answer_prompt(ADMIN)
+        browser.wait_text("#health", "Healthy.")
+        browser.run("const reason = document.querySelector('#reason');"
+                    "new MutationObserver(() => { window.name += reason.textContent; })"
+                    ".observe(reason, {childList: true})")
+        first.stop(kill=True)
+        browser.wait_text("#prompt-reason", "Node 1 stopped answering, so the page moved here.")
+        named = set(re.findall(r"Switching to (\S+)", browser.run("return window.name")))
+        same([named, browser.run("return location.hash")],
+             [{browser.run("return location.host")}, "#user%2f"])
+
+
+def a_node_of_the_last_release_is_not_called_healthy(visit: Visit) -> None:
+    """A load balancer may pass the requests of a new page to an old node."""
     def serve(exchange: Exchange) -> None:
         if exchange.path != "/v1/status":
             return exchange.relay()
-        old = {"cluster_version": 3, "version_waits_for": "node 2 is away"}
-        exchange.answer(200, json.dumps(visit.node.status() | old).encode())
+        status = visit.node.status()
+        del status["problems"]
+        exchange.answer(200, json.dumps(status).encode())
 
     with visit.as_admin("", serve):
-        visit.browser.wait_text("#health", "Writes fail")
-        visit.browser.wait_text("#reason", "node 2 is away")
+        visit.browser.wait_text("#health", "This node runs an older release")
 
 
 CASES = [a_dead_node_leaves_nothing_that_looks_live, a_node_that_hangs_counts_as_dead,
@@ -183,4 +202,5 @@ CASES = [a_dead_node_leaves_nothing_that_looks_live, a_node_that_hangs_counts_as
          with_a_dead_member_it_predicts_removals_and_fits_a_phone,
          the_focus_stays_in_the_row_of_a_new_leader,
          behind_the_nginx_of_the_manual_a_dead_node_is_shown,
-         below_cluster_version_4_it_says_that_writes_fail]
+         after_a_move_the_prompt_for_the_token_names_the_dead_node,
+         a_node_of_the_last_release_is_not_called_healthy]

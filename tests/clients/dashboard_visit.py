@@ -20,13 +20,13 @@ WRITING_BUTTONS = ":is(#cluster button, #clear, #save, #insist, #delete):enabled
 
 @contextlib.contextmanager
 def founded(kvserver: str, parent: pathlib.Path, size: int, tokens: str = "",
-            flags: Sequence[str] = ()) -> Iterator[Cluster]:
+            flags: Sequence[str] = (), shims: Sequence[str] = ()) -> Iterator[Cluster]:
     folder = pathlib.Path(tempfile.mkdtemp(dir=parent))
     if tokens:
         (folder / "tokens").touch(0o600)
         (folder / "tokens").write_text(tokens)
         flags = [*flags, "--token-file=tokens"]
-    with Cluster(kvserver, folder, flags, size=size) as cluster:
+    with Cluster(kvserver, folder, flags, shims, size=size) as cluster:
         for node in cluster.nodes:
             node.token = ADMIN if tokens else None
         cluster.found()
@@ -36,11 +36,12 @@ def founded(kvserver: str, parent: pathlib.Path, size: int, tokens: str = "",
 class Visit(NamedTuple):
     browser: Browser
     node: Node
+    shim: str  # The library with which a node's disk seems full.
 
     def cluster(self, size: int, tokens: str = "",
                 flags: Sequence[str] = ()) -> ContextManager[Cluster]:
         """For a case that ends nodes, or needs other flags."""
-        return founded(self.node.binary, self.node.folder, size, tokens, flags)
+        return founded(self.node.binary, self.node.folder, size, tokens, flags, [self.shim])
 
     def open(self, url: str) -> None:
         self.browser.open("about:blank")  # Else a URL that differs after "#" would load nothing.

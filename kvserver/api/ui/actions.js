@@ -71,6 +71,7 @@ export async function sendAsUser(call) {
  * @property {() => string} [consequence]
  * @property {HTMLElement[]} [fields]
  * @property {() => Call} request
+ * @property {Partial<Proposal>} [afterConflict] What the dialog asks after a 412.
  */
 
 /** What the open dialog asks. @type {(Proposal & {isSent: boolean}) | null} */
@@ -103,6 +104,7 @@ export async function propose(wanted) {
     } catch (error) {
       if (!isOpen()) throw error;
       write('objection', describe(mine.name, error));
+      if (Failure.from(error).status === 412) Object.assign(mine, mine.afterConflict);
     } finally {
       mine.isSent = false;
       refreshAll();

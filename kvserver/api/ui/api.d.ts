@@ -18,11 +18,20 @@ interface Comparison {
   age_ms: number;
 }
 
+interface Problem {
+  code: string;
+  severity: 'critical' | 'error' | 'warning' | 'notice';
+  node?: number;
+  message: string;
+  detail?: string;
+  remedy: string;
+}
+
 interface Status {
+  problems: Problem[];
   id: number;
   role: string;
   member: boolean;
-  waiting_for?: string;
   leader: number;
   leader_ms?: number;
   elected_in_ms?: number;
@@ -32,20 +41,12 @@ interface Status {
   commit: number;
   applied: number;
   keys: number;
-  keys_with_ttl: number;
-  pinned_keys?: number;
   bytes: number;
   bytes_max: number;
   unevictable_bytes?: number;
-  max_data: number;
-  full: boolean;
   peers: Peer[];
   connections: {id: number; connected: boolean; last_error?: string}[];
-  storage: string;
-  healing?: string;
   comparison?: Comparison;
-  files_unusable: boolean;
-  certificate?: {name: string; expires_at: number};
   version: string;
   cluster_version: number;
   version_waits_for?: string;
@@ -57,8 +58,6 @@ interface Member {
   role: string;
   health?: string;
   applied?: number;
-  sync_us?: number;
-  apply_delay_us?: number;
   max_version?: number;
   hold_version?: number;
 }

@@ -1,9 +1,9 @@
 // The dialogs that change the cluster.
 import {act, propose} from './actions.js';
 import {make} from './dom.js';
-import {joined, plural} from './format.js';
-import {silenceOf, tolerance} from './health.js';
-import {node, unheard} from './node.js';
+import {joined, nodeNames, plural, sentence} from './format.js';
+import {tolerance} from './health.js';
+import {node} from './node.js';
 
 /** @param {HTMLElement} button @param {import('./actions.js').Proposal} wanted */
 const changeCluster = (button, wanted) =>
@@ -56,10 +56,14 @@ export const removeMember = (button, id) =>
     request: () => ({path: `/v1/cluster/members/${id}`, method: 'DELETE'}),
   });
 
+/** Such as "Node 2 does not answer."; empty if there is no id. @param {number[]} ids */
+const silenceOf = (ids) =>
+  ids.length ? sentence(`${nodeNames(ids)} ${ids.length === 1 ? 'does' : 'do'} not answer`) : '';
+
 /** @param {number} id @param {import('./node.js').Report} report */
 function afterRemoval(id, {status, members}) {
   const voters = members.filter((member) => member.id !== id && member.role !== 'learner');
-  const dead = unheard(status).filter((silent) => voters.some((voter) => voter.id === silent));
+  const dead = status.silent.filter((silent) => voters.some((voter) => voter.id === silent));
   const spare = Math.ceil(voters.length / 2) - 1 - dead.length;
   if (spare < 0) {
     return joined(

@@ -1,12 +1,13 @@
 // The open key. Unsaved text is kept, even while another key is open.
 import {act, copyCurl, propose, sendAsUser} from './actions.js';
-import {binary, brief, fromBinary, keyOf, percent, shown} from './bytes.js';
+import {brief, fromBinary, isSame, keyOf, nameOf, percent} from './bytes.js';
 import {$, $button, $field, fill, flash, onRender, render, write} from './dom.js';
 import {Feed, refreshAll} from './feed.js';
 import {joined, plural, size, time, whole} from './format.js';
 import {formsOf} from './forms.js';
-import {listKeys, node, obstacle} from './node.js';
-import {Failure, pathOf} from './requests.js';
+import {listKeys, obstacle} from './node.js';
+import {Failure, isDots, pathOf} from './requests.js';
+import {clusterVersion, requestFor, saving} from './saving.js';
 import {askForToken} from './token.js';
 
 /**
@@ -20,18 +21,26 @@ import {askForToken} from './token.js';
  * @property {number} ttl 0 if the key does not expire.
  * @property {boolean} pin
  *
- * @typedef {{text: string, ttl: string, value: Value}} Submission
+ * @typedef {{text: string, ttl: string, pin?: boolean, value: Value}} Submission
  *
  * @typedef {object} Edit What the editor holds for a key.
  * @property {string} key
  * @property {number} base The ETag of the value that the text is based on.
+ * @property {Value} value That value.
+ * @property {import('./saving.js').Lifetime} last As when the key was last seen to exist.
  * @property {ReturnType<typeof formsOf>} forms
  * @property {string} form
  * @property {string} text
  * @property {string} ttl
- * @property {Submission} [sent] The last save, until it is known to have taken effect.
- * @property {{index: number, text: string}} [theirs] What another client has written meanwhile.
+ * @property {boolean} [pin] Absent unless the user has changed it.
+ * @property {boolean} [isShown] The user has asked for the text, although it is long.
+ * @property {Submission} [sent] The last new value, until it is known to have taken effect.
+ * @property {Theirs} [theirs] What another client has written meanwhile.
+ *
+ * @typedef {{index: number, value: Value, form: string, text: string}} Theirs
  */
+
+const shownLengthMax = 100_000; // A browser needs seconds to lay out a much longer text.
 
 let openKey = '';
 /** @type {Edit | undefined} */
@@ -53,6 +62,7 @@ async function readKey(key, signal) {
 const stored = new Feed({
   read: (signal) => readKey(openKey, signal),
   onValue: reconcile,
+  pauseMs: (tookMs) => Math.max(1000, 3 * tookMs),
   doubt: obstacle,
 });
 
@@ -60,92 +70,114 @@ const stored = new Feed({
 export function openEditor(key) {
   if (key === openKey) return false;
   [openKey, edit] = [key, drafts.get(key)];
-  write('name', shown(key));
+  write('name', nameOf(key));
   write('refused', '');
   stored.reset();
   return true;
 }
 
+/**
+ * Returns a value as text, in the wanted form or else in the most readable one.
+ * @param {Value} value
+ * @param {string} [wanted]
+ */
+function textOf(value, wanted = '') {
+  const forms = formsOf(value);
+  const form = wanted in forms ? wanted : Object.keys(forms)[0];
+  return {value, forms, form, text: forms[form].text};
+}
+
 /** Shows a new value, or offers it beside the user's unsaved text. @param {Stored} now */
-function reconcile({index, value}) {
+function reconcile({index, value, ttl, pin}) {
   // The response to a save may be lost or late.
-  if (edit?.sent && index && index !== edit.base && binary(value) === binary(edit.sent.value)) {
+  if (edit?.sent && index && index !== edit.base && isSame(value, edit.sent.value)) {
     noteSaved(edit, edit.sent, index);
     if (!drafts.has(openKey)) write('refused', '');
   }
-  if (edit?.base === index) {
+  const last = index || !edit ? {ttl, pin} : {...edit.last, isGone: true};
+  // A node that has healed may have another value under the same ETag.
+  if (edit?.base === index && (!index || isSame(value, edit.value))) {
     edit.theirs = undefined;
   } else if (!edit || !drafts.has(openKey)) {
     if (edit) flash($('name'));
-    const forms = formsOf(value);
-    const form = edit && edit.form in forms ? edit.form : Object.keys(forms)[0];
-    edit = {key: openKey, base: index, forms, form, text: forms[form].text, ttl: ''};
+    const {form, isShown} = edit ?? {};
+    edit = {key: openKey, base: index, last, ttl: '', isShown, ...textOf(value, form)};
   } else if (edit.theirs?.index !== index) {
-    const forms = formsOf(value);
-    edit.theirs = {index, text: (forms[edit.form] ?? forms.Hex).text};
+    edit.theirs = {index, ...textOf(value, edit.form)};
   }
+  edit.last = last;
 }
 
 /**
- * What the user has typed since the save began stays a draft.
+ * What the user has changed since the save began stays a draft.
  * @param {Edit} mine
  * @param {Submission} sent
  * @param {number} index
  */
 function noteSaved(mine, sent, index) {
   const forms = {...formsOf(sent.value), [mine.form]: mine.forms[mine.form]};
-  Object.assign(mine, {base: index, forms, sent: undefined, theirs: undefined});
-  if (mine.text === sent.text && !mine.ttl && drafts.get(mine.key) === mine) {
-    drafts.delete(mine.key);
-  }
+  Object.assign(mine, {base: index, value: sent.value, forms, sent: undefined, theirs: undefined});
+  const isAll = mine.text === sent.text && !mine.ttl && mine.pin === undefined;
+  if (isAll && drafts.get(mine.key) === mine) drafts.delete(mine.key);
 }
 
 /** Throws if the text does not fit its form. @param {Edit} mine @returns {Submission} */
-const submissionOf = ({text, ttl, forms, form}) => ({text, ttl, value: forms[form].read(text)});
+function submissionOf({text, ttl, pin, forms, form}) {
+  return {text, ttl, pin, value: forms[form].read(text)};
+}
 
-/** Whether the node itself can keep the key's deadline and pin. @param {Edit} mine */
-const usesKeep = ({base, ttl}) =>
-  base !== 0 && !ttl.trim() && (node.value?.status.cluster_version ?? 0) >= 5;
+/** @param {Edit} mine @returns {import('./saving.js').Changes} */
+function changesOf(mine) {
+  const {value, ttl, pin} = submissionOf(mine);
+  const isNew = !mine.base || !isSame(value, mine.value);
+  return {value: isNew ? value : undefined, ttl: ttl.trim(), pin};
+}
 
-/**
- * Returns the request that saves a value, and keeps the key's pin. An empty field for the time to
- * live keeps the key's deadline too.
- * @param {Edit} mine
- * @param {Stored | null} now
- * @returns {import('./requests.js').Call}
- */
-function saving(mine, now) {
-  /** @type {Record<string, string>} */
-  const headers = mine.base ? {'If-Match': `"${mine.base}"`} : {'If-None-Match': '*'};
-  let ttl = 'keep';
-  if (!usesKeep(mine)) {
-    ttl = mine.ttl.trim() || String(now?.ttl ?? 0); // Without ttl=0, --default-ttl would apply.
-    // By default, a conditional write with a short time to live would pin its key.
-    headers['X-KV-Pin'] = String(now?.pin ?? false);
+/** @param {Edit} mine */
+function isTextUnchanged(mine) {
+  try {
+    return changesOf(mine).value === undefined;
+  } catch {
+    return false;
   }
-  const path = `${pathOf(mine.key)}?ttl=${encodeURIComponent(ttl)}`;
-  return {path, method: 'PUT', headers, body: submissionOf(mine).value, seconds: 15};
 }
 
 /** @param {Edit} mine */
 async function save(mine) {
-  const sent = submissionOf(mine);
-  drafts.set(mine.key, mine);
+  const [{key, base}, sent, changes] = [mine, submissionOf(mine), changesOf(mine)];
+  const isPut = changes.value !== undefined;
+  if (!isPut && !changes.ttl && changes.pin === undefined) return discard();
+  drafts.set(key, mine);
   // The key is read again, because a touch changes the deadline or the pin, but not the ETag.
-  const request = saving({...mine}, usesKeep(mine) ? null : await readKey(mine.key));
-  mine.sent = sent;
+  const now = await readKey(key);
+  const request = saving(key, base, changes, now.index ? now : {...mine.last, isGone: true});
+  if (isPut) mine.sent = sent;
   try {
     const {headers} = await sendAsUser(request);
     if (mine.ttl === sent.ttl) mine.ttl = '';
-    noteSaved(mine, sent, Number(headers.get('X-Raft-Index')));
+    if (mine.pin === sent.pin) mine.pin = undefined;
+    // The key may expire before the page has read it again.
+    const ttl = changes.ttl ? Number(headers.get('X-KV-TTL')) : mine.last.ttl;
+    mine.last = {ttl, pin: sent.pin ?? mine.last.pin};
+    noteSaved(mine, sent, isPut ? Number(headers.get('X-Raft-Index')) : base);
     flash($('name'));
   } catch (error) {
     // A proxy that repeats the request gets 412 for the value that it has just written.
     if (Failure.from(error).status === 412) await stored.refresh();
-    if (mine.sent || drafts.get(mine.key) === mine) throw error;
+    if (mine.sent || drafts.get(key) === mine) throw error;
   } finally {
     refreshAll();
   }
+}
+
+function discard() {
+  drafts.delete(openKey);
+  // No key has this ETag, so the editor takes the stored value, and remembers the key's lifetime.
+  if (edit) Object.assign(edit, {base: -1, sent: undefined});
+  if (stored.value) reconcile(stored.value);
+  else edit = undefined;
+  write('refused', '');
+  render();
 }
 
 /** @param {string} id @param {string} verb @param {(mine: Edit) => Promise<void> | void} work */
@@ -160,21 +192,31 @@ $('saver').onsubmit = (event) => {
 };
 $('insist').onclick = () =>
   actOnKey('save', 'Saving', (mine) => {
-    Object.assign(mine, {base: mine.theirs?.index ?? mine.base, theirs: undefined});
+    const {theirs} = mine;
+    if (theirs) {
+      // If the user has changed only the lifetime, the other client's value stays.
+      const keepsValue = theirs.index && isTextUnchanged(mine);
+      const values = keepsValue ? textOf(theirs.value, mine.form) : {value: theirs.value};
+      Object.assign(mine, values, {base: theirs.index, theirs: undefined});
+    }
     return save(mine);
   });
 
-$('value').oninput = $('ttl').oninput = () => {
-  if (!edit) return;
-  drafts.set(openKey, Object.assign(edit, {text: $field('value').value, ttl: $field('ttl').value}));
+/** @param {Partial<Edit>} change */
+function changeDraft(change) {
+  if (edit) drafts.set(openKey, Object.assign(edit, change));
   render();
-};
+}
 
-$('discard').onclick = $('take').onclick = () => {
-  drafts.delete(openKey);
-  edit = undefined;
-  if (stored.value) reconcile(stored.value);
-  write('refused', '');
+$('value').oninput = () => changeDraft({text: $field('value').value});
+$('ttl').oninput = () => changeDraft({ttl: $field('ttl').value});
+$('pin').oninput = () => {
+  const {checked} = $field('pin');
+  changeDraft({pin: checked === edit?.last.pin ? undefined : checked});
+};
+$('discard').onclick = $('take').onclick = discard;
+$('show').onclick = () => {
+  if (edit) edit.isShown = true;
   render();
 };
 
@@ -190,25 +232,34 @@ for (const choice of formChoices) {
 
 $('delete').onclick = () =>
   actOnKey('delete', 'Deleting', async ({key}) => {
-    const headers = {'If-Match': `"${stored.value?.index}"`};
+    const cas = stored.value?.index;
     const reply = await propose({
       name: 'Deleting the key',
       question: `Delete ${brief(key)}?`,
       verb: 'Delete it',
       consequence: () => (drafts.has(key) ? 'Your unsaved text stays in the editor.' : ''),
-      request: () => ({path: pathOf(key), method: 'DELETE', headers}),
+      request: () => requestFor({op: 'delete', key, cas}),
+      afterConflict: {
+        question: `Delete ${brief(key)}, whatever its value is now?`,
+        verb: 'Delete it anyway',
+        request: () => requestFor({op: 'delete', key}),
+      },
     });
     const draft = drafts.get(key);
     if (reply && draft) draft.base = 0;
   });
 
-$('curl-read').onclick = () => copyCurl($('curl-read'), {path: pathOf(openKey)});
+$('curl-read').onclick = () =>
+  copyCurl($('curl-read'), {path: isDots(openKey) ? `/get?key=${openKey}` : pathOf(openKey)});
 $('curl-watch').onclick = () =>
   copyCurl($('curl-watch'), {path: `/v1/watch?prefix=${percent(openKey)}`});
 $('curl-save').onclick = () =>
-  actOnKey('curl-save', 'Copying the command for', (mine) =>
-    copyCurl($('curl-save'), saving(mine, stored.value)),
-  );
+  actOnKey('curl-save', 'Copying the command for', (mine) => {
+    const changes = changesOf(mine);
+    // If nothing is changed, the command shows how to write the value.
+    if (!changes.ttl && changes.pin === undefined) changes.value ??= mine.value;
+    copyCurl($('curl-save'), saving(mine.key, mine.base, changes, mine.last));
+  });
 $('unlock').onclick = () => askForToken(stored.failure);
 
 window.onbeforeunload = (event) => {
@@ -221,7 +272,28 @@ function showFacts({index, bytes, version, ttl, pin}) {
   const absence = `There ${stored.isLive ? 'is no such key: saving adds it' : 'was no such key'}.`;
   write('about', index ? `A value of ${size(bytes)}, ${history}.` : absence);
   write('lives', joined(ttl && `Expires in ${time(ttl)}.`, pin && 'Pinned: it is never evicted.'));
-  $field('ttl').placeholder = ttl ? 'unchanged' : 'no expiry';
+}
+
+/** @param {Edit} mine */
+function showTexts(mine) {
+  const {text, theirs, isShown} = mine;
+  /** @param {string} each */
+  const isWithheld = (each) => !isShown && each.length > shownLengthMax;
+  // A text that the user has typed or pasted is in the field already.
+  const hidesMine = isWithheld(text) && $field('value').value !== text;
+  const hidesTheirs = isWithheld(theirs?.text ?? '');
+  $('value').hidden = hidesMine;
+  $('large').hidden = !hidesMine && !hidesTheirs;
+  fill('value', hidesMine ? '' : text);
+  $('theirs').hidden = !theirs;
+  $('other').hidden = !theirs?.index || hidesTheirs;
+  fill('other', hidesTheirs ? '' : (theirs?.text ?? ''));
+  if (!theirs) return;
+  const form = theirs.form === mine.form ? '' : ` (as ${theirs.form})`;
+  const change = theirs.index ? `was changed meanwhile, to${form}:` : 'has expired or was deleted.';
+  write('meanwhile', `It ${change}`);
+  if (!theirs.index) write('insist', 'Add it again with my text');
+  else write('insist', isTextUnchanged(mine) ? 'Apply my change to it' : 'Overwrite with mine');
 }
 
 onRender(() => {
@@ -238,15 +310,13 @@ onRender(() => {
     choice.parentElement?.toggleAttribute('hidden', !(choice.value in edit.forms));
   }
   const isEdited = drafts.has(openKey);
-  fill('value', edit.text);
-  fill('ttl', edit.ttl);
+  showTexts(edit);
   $('value').classList.toggle('edited', isEdited);
-
-  const {theirs} = edit;
-  $('theirs').hidden = !theirs;
-  $('other').hidden = !theirs?.index;
-  write('meanwhile', theirs?.index ? 'It was changed meanwhile, to:' : 'It was deleted meanwhile.');
-  fill('other', theirs?.text ?? '');
+  fill('ttl', edit.ttl);
+  const keptTtl = now?.index ? 'unchanged' : 'required';
+  $field('ttl').placeholder = edit.last.ttl ? keptTtl : 'no expiry';
+  $field('pin').checked = edit.pin ?? edit.last.pin;
+  $field('pin').disabled = clusterVersion() < 5;
 
   $('discard').hidden = !isEdited;
   $('delete').hidden = !now?.index;

@@ -3,8 +3,8 @@
 # The scripts are modules, so that the linter and the type checker can follow their imports. The
 # page has them as one module without the imports. So list each after those that it imports.
 set(scripts
-  format bytes dom requests feed samples node token actions place forms editor list failover health
-  changes members figures main)
+  format bytes dom requests feed samples node place token actions forms saving editor list failover
+  health changes members figures main)
 
 # clang limits a string literal to 64 KiB, so each file gets its own.
 function(append_literal variable name)

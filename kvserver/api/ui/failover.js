@@ -1,6 +1,8 @@
 // Moves the page to another node when its own node has died.
+import {percent} from './bytes.js';
 import {drafts} from './editor.js';
 import {node} from './node.js';
+import {place} from './place.js';
 import {root} from './requests.js';
 
 let survivor = ''; // The address of another node that has answered the last probe.
@@ -16,9 +18,9 @@ const sleep = (ms) => new Promise((wake) => setTimeout(wake, ms));
 
 /**
  * Each node is a separate origin, so this page can only tell whether it answers.
- * @param {Member} member
+ * @param {string} http
  */
-async function probe({http}) {
+async function probe(http) {
   await fetch(`//${http}/livez`, {mode: 'no-cors', signal: AbortSignal.timeout(2000)});
   return http;
 }
@@ -31,10 +33,15 @@ export async function watchForSurvivors() {
       [survivor, probes] = ['', 0];
       continue;
     }
-    survivor = await Promise.any(others.map(probe)).catch(() => '');
+    // The page has named its survivor, so it keeps that one for as long as it answers.
+    const before = survivor;
+    const candidates = before ? [before] : others.map(({http}) => http);
+    survivor = await Promise.any(candidates.map(probe)).catch(() => '');
+    if (before && !survivor) probes = -1; // The others have not been asked in this round.
     // One failed request is no reason to leave.
-    if (++probes > 2 && survivor && mayMove() && !isBusy()) {
-      location.replace(`//${survivor}/ui${location.hash}`);
+    if (++probes > 2 && survivor && survivor === before && mayMove() && !isBusy()) {
+      const parts = [percent(place().prefix), percent(place().key), node.value?.status.id];
+      location.replace(`//${survivor}/ui#${parts.join('&')}`);
       await sleep(30_000); // A second move would interrupt the first.
     }
   }

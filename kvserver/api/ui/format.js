@@ -32,7 +32,10 @@ export function size(bytes) {
 /** @param {number} seconds */
 export function time(seconds) {
   if (seconds < 1) return `${amount(1000 * seconds)} ms`;
-  const units = Object.entries({d: 86400, h: 3600, min: 60});
-  const [unit, length] = units.find(([, least]) => seconds >= 2 * least) ?? ['s', 1];
-  return `${Math.floor(seconds / length)} ${unit}`;
+  const units = Object.entries({d: 86400, h: 3600, min: 60, s: 1});
+  const at = units.findIndex(([, least]) => least === 1 || seconds >= 2 * least);
+  const [[unit, length], [nextUnit, nextLength] = ['', Infinity]] = units.slice(at);
+  const [count, rest] = [Math.floor(seconds / length), Math.floor((seconds % length) / nextLength)];
+  // Without the next unit, a small count would be up to a third too low.
+  return joined(`${count} ${unit}`, count < 10 && rest && `${rest} ${nextUnit}`);
 }

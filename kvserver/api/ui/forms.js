@@ -72,6 +72,6 @@ export function formsOf(value) {
       forms.Text = {text: value.replaceAll(end, '\n'), read: (text) => text.replaceAll('\n', end)};
     }
   }
-  forms.Hex = {text: hex(binary(value)).replace(/(..)(?=.)/g, '$1 '), read: readHex};
+  forms.Hex = {text: hex(binary(value), ' '), read: readHex};
   return forms;
 }

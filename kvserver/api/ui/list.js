@@ -1,6 +1,6 @@
 // The list of keys. It shows one level of the tree that results from splitting keys at "/" and ":".
 import {act, propose, sendAsUser} from './actions.js';
-import {brief, fromHex, hex, keyOf, percent} from './bytes.js';
+import {brief, briefs, fromHex, hex, keyOf, percent} from './bytes.js';
 import {$, $button, arrange, flash, make, onRender, write} from './dom.js';
 import {drafts} from './editor.js';
 import {Feed} from './feed.js';
@@ -91,10 +91,9 @@ export function openList(wanted) {
 
 /** @param {string} entry @param {SizedItem | null} item */
 function makeRow(entry, item) {
-  const name = brief(entry.slice(prefix.search(/[^/:]*$/)) || entry);
-  const link = make('a', {className: item ? '' : 'group'}, name);
+  const link = make('a', {className: item ? '' : 'group'});
   const facts = make('small', {});
-  return {element: make('li', {}, link, facts), link, facts, item, bytes: 0};
+  return {element: make('li', {}, link, facts), link, facts, item, bytes: 0, linkedAt: '?'};
 }
 
 /** @param {Level} level */
@@ -103,6 +102,11 @@ function showRows({entries}) {
   rows = new Map();
   for (const [entry, item] of entries) {
     rows.set(entry, Object.assign(before.get(entry) ?? makeRow(entry, item), {item}));
+  }
+  if (rows.size !== before.size || [...rows.keys()].some((entry) => !before.has(entry))) {
+    const start = prefix.search(/[^/:]*$/);
+    const names = briefs([...rows.keys()].map((entry) => entry.slice(start) || entry));
+    [...rows.values()].forEach(({link}, at) => write(link, names[at]));
   }
   arrange($('keys'), [...rows.values()].map((row) => row.element));
   if (level.value) {
@@ -117,9 +121,11 @@ function showRows({entries}) {
 
 function showLinks() {
   const {key} = place();
-  for (const [entry, {link, item}] of rows) {
-    const target = item ? linkTo(prefix, entry) : linkTo(entry, key);
-    if (link.hash !== target) link.href = target;
+  const {hash} = location;
+  for (const [entry, row] of rows) {
+    if (row.linkedAt === hash) continue; // To encode many long keys at each render takes too long.
+    const {link, item} = Object.assign(row, {linkedAt: hash});
+    link.href = item ? linkTo(prefix, entry) : linkTo(entry, key);
     link.ariaCurrent = item && entry === key ? 'true' : null;
   }
   const parent = prefix.replace(/[^/:]*[/:]?$/, '');
@@ -190,8 +196,13 @@ $('list').onkeydown = (event) => {
   const at = links.findIndex((link) => link === event.target);
   links[Math.max(0, at) + step]?.focus();
 };
+const leaveEditor = () => (rows.get(place().key)?.link ?? $('find')).focus();
 $('one').onkeydown = ({key}) => {
-  if (key === 'Escape') (rows.get(place().key)?.link ?? $('find')).focus();
+  if (key === 'Escape') leaveEditor();
+};
+$('close').onclick = () => {
+  leaveEditor();
+  location.hash = linkTo(prefix, '');
 };
 
 /** @param {string} path */
@@ -210,11 +221,12 @@ $('clear').onclick = () => {
   const [path, start] = [`/v1/kv?prefix=${percent(prefix)}`, brief(prefix)];
   const name = `Deleting the keys that begin with ${start}`;
   act({button: $('clear'), name, outlet: 'list-failure'}, async () => {
+    const count = plural(await countAll(path), 'key');
     const reply = await propose({
       name: 'Deleting the keys',
-      question: `Delete ${plural(await countAll(path), 'key')}?`,
+      question: `Delete all keys that begin with ${start}?`,
       verb: 'Delete them',
-      consequence: () => `All that begin with ${start}. This cannot be undone.`,
+      consequence: () => `That is ${count} now, and any that are added. This cannot be undone.`,
       request: () => ({path: `${path}&timeout=10m`, method: 'DELETE', seconds: 610}),
     });
     if (reply) write('told', `${plural(JSON.parse(reply.text).deleted, 'key')} deleted.`);

@@ -1,6 +1,6 @@
 // Starts the page, follows its URL, and reads everything again after a gap in the updates.
-import {binary, shown} from './bytes.js';
-import {$, $field, fill, onRender, render} from './dom.js';
+import {binary, fromShown, shown} from './bytes.js';
+import {$, $field, fill, onRender, render, write} from './dom.js';
 import {drafts, openEditor} from './editor.js';
 import {watchForSurvivors} from './failover.js';
 import {refreshAll} from './feed.js';
@@ -8,9 +8,15 @@ import {openList} from './list.js';
 import {node, obstacle} from './node.js';
 import {linkTo, place} from './place.js';
 
+let hasEscapes = false; // Whether the page has put escapes, such as \xff, into the search field.
+const typedPrefix = () => (hasEscapes ? fromShown : binary)($field('find').value);
+
 function followUrl() {
   const {prefix, key} = place();
-  if (prefix !== binary($field('find').value)) fill('find', shown(prefix));
+  if (prefix !== typedPrefix() || !prefix) {
+    fill('find', shown(prefix));
+    hasEscapes = binary(shown(prefix)) !== prefix;
+  }
   openList(prefix);
   const isOther = openEditor(key);
   render();
@@ -19,7 +25,7 @@ function followUrl() {
 
 window.onhashchange = followUrl;
 $('find').oninput = () => {
-  history.replaceState(null, '', linkTo(binary($field('find').value), place().key));
+  history.replaceState(null, '', linkTo(typedPrefix(), place().key));
   followUrl();
 };
 
@@ -29,6 +35,7 @@ onRender(() => {
   isServed = !obstacle();
   if (isServed !== wasServed && !document.hidden) refreshAll();
   $('explorer').hidden = !node.value?.status.member && !drafts.size;
+  write('sign-out', drafts.size ? 'Sign out, and discard my changes' : 'Sign out');
 });
 
 document.onvisibilitychange = () => {

@@ -2,8 +2,7 @@
 import {addMember, compareData, makeLeader, removeMember, trustNode} from './changes.js';
 import {$, $button, arrange, make, onRender, write} from './dom.js';
 import {nodeNames, time, whole} from './format.js';
-import {troubleOf} from './health.js';
-import {node, obstacle, unheard} from './node.js';
+import {node, obstacle} from './node.js';
 import {sampleBefore, samplesByNode} from './samples.js';
 
 /** @type {Map<number, ReturnType<typeof makeMemberRow>>} */
@@ -69,7 +68,7 @@ function showMember(member, status) {
   const row = memberRows.get(id) ?? makeMemberRow(id);
   memberRows.set(id, row);
   const {isLive} = node;
-  const isSilent = unheard(status).includes(id);
+  const isSilent = status.silent.includes(id);
   // A role or a state of health looks current, whatever note stands above it.
   const [state, lag] = [health.replace('storage_full', 'disk full'), lagOf(member, status)];
   const texts = isLive ? [role, state, lag, contactOf(member, status)] : ['', 'unknown', '', ''];
@@ -81,7 +80,7 @@ function showMember(member, status) {
   row.element.classList.toggle('leads', isLive && role === 'leader');
   write(row.address, http);
   row.link.href = `//${http}/ui${location.hash}`;
-  row.lead.hidden = !isLive || role !== 'voter' || isSilent || troubleOf(member) !== '';
+  row.lead.hidden = !isLive || role !== 'voter' || isSilent || !['', 'ok'].includes(health);
   row.remove.hidden = !isLive || role === 'leader';
   row.trust.hidden = !isLive || status.comparison?.verdict !== 'split' || isSilent;
   row.lead.disabled = row.remove.disabled = row.trust.disabled = obstacle() !== '';

@@ -1,6 +1,7 @@
 // What the node reports about itself and the cluster, and whether it can serve keys.
 import {Feed} from './feed.js';
-import {Failure, get, send} from './requests.js';
+import {sentence} from './format.js';
+import {get, send} from './requests.js';
 import {addSample, samplesByNode} from './samples.js';
 
 /**
@@ -8,8 +9,15 @@ import {addSample, samplesByNode} from './samples.js';
  * @property {Status} status
  * @property {Member[]} members
  * @property {{node: number, text: string}} metrics
- * @property {string} whyNoLeader
  */
+
+/** A load balancer may pass a request to a node before 0.15.0. @type {Problem} */
+const unlisted = {
+  code: 'unlisted',
+  severity: 'warning',
+  message: 'this node runs an older release, which lists no problems',
+  remedy: 'ask kvctl status',
+};
 
 /** @type {Feed<Report>} */
 export const node = new Feed({
@@ -20,8 +28,8 @@ export const node = new Feed({
       get('/v1/cluster', signal),
       send({path: '/metrics', signal}),
     ]);
-    const whyNoLeader = status.leader ? '' : await askWhyNoLeader(signal);
-    return {status, members, metrics, whyNoLeader};
+    status.problems ??= [unlisted];
+    return {status, members, metrics};
   },
   onValue({metrics}) {
     if (!node.isLive) samplesByNode.clear(); // A rate must not be the average over a gap.
@@ -30,27 +38,8 @@ export const node = new Feed({
   pauseMs: () => (node.failure || node.value?.status.leader ? 1000 : 250),
 });
 
-/** @param {AbortSignal} signal */
-const askWhyNoLeader = (signal) =>
-  send({path: '/v1/cluster/leader', signal}).then(
-    () => '',
-    (error) => Failure.from(error).message,
-  );
-
-/** Returns the ids of the members that do not answer the node. @param {Status} status */
-export function unheard({connections, silent}) {
-  const cut = connections.filter((link) => !link.connected).map((link) => link.id);
-  return [...new Set([...cut, ...silent])].sort((one, other) => one - other);
-}
-
-/**
- * A node learns of dead members before it gives up its leader, or its own leadership.
- * @param {Status} status
- */
-export function hasLeader(status) {
-  if (status.role === 'leader') return status.voters_reached >= status.voters_needed;
-  return status.leader !== 0 && !unheard(status).includes(status.leader);
-}
+/** The codes of the problems with which a node serves no keys. */
+const outages = ['no_leader', 'not_member', 'healing', 'failed'];
 
 /** Returns why the node cannot confirm data or make changes now, if any reason is known. */
 export function obstacle() {
@@ -58,9 +47,10 @@ export function obstacle() {
   if (!node.value) return '';
   if (!node.isLive) return 'The page is not up to date.';
   const {status} = node.value;
-  if (!status.member) return `Node ${status.id} is not a member of the cluster.`;
-  if (status.storage === 'healing') return `Node ${status.id} is healing.`;
-  return hasLeader(status) ? '' : `Node ${status.id} has no leader.`;
+  const problem = status.problems.find(
+    ({code, node: id = status.id}) => id === status.id && outages.includes(code),
+  );
+  return sentence(problem?.message ?? '');
 }
 
 /**

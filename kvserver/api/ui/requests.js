@@ -36,18 +36,26 @@ export class Failure extends Error {
   }
 }
 
-/** Returns a successful response, or throws a Failure. @param {Call} call */
+/**
+ * Returns a successful response, or throws a Failure.
+ * @param {Call} call
+ * @returns {Promise<{text: string, headers: Headers, node: number}>}
+ */
 export async function send(call) {
   const {path, method, body, seconds = method ? 40 : 4, token = sessionStorage.token} = call;
   const headers = {...call.headers, ...(token && {Authorization: `Bearer ${binary(token)}`})};
   const timeout = AbortSignal.timeout(1000 * seconds);
   const signal = call.signal ? AbortSignal.any([call.signal, timeout]) : timeout;
   const uncertain = method ? 'unknown' : 'no';
+  const deadline = Date.now() + 1000 * seconds;
   let reply, text;
   try {
     reply = await fetch(root + path, {method, body, headers, signal, cache: 'no-store'});
     text = await reply.text();
   } catch {
+    // A late timeout shows that the page itself was busy, so it says nothing about the node.
+    const isLate = timeout.aborted && Date.now() > deadline + 250 && !document.hidden;
+    if (isLate && !method) return send(call);
     const why = timeout.aborted ? `has not answered within ${seconds} s` : 'cannot be reached';
     throw new Failure(`The node ${why}`, {applied: uncertain});
   }
@@ -58,7 +66,11 @@ export async function send(call) {
     throw new Failure(why, {status, applied: status >= 400 && status < 500 ? 'no' : uncertain});
   }
   if (reply.ok) return {text, headers: reply.headers, node: Number(node)};
-  throw new Failure(status === 401 && token ? 'The node does not know this token' : causeIn(text), {
+  const known = {
+    401: token && 'The node does not know this token',
+    412: 'The key was changed or has gone meanwhile',
+  }[status];
+  throw new Failure(known || causeIn(text), {
     status,
     applied: (method && reply.headers.get('X-KV-Applied')) || uncertain,
     isFromNode: true,
@@ -75,6 +87,9 @@ function causeIn(body) {
 
 /** @param {string} path @param {AbortSignal} [signal] */
 export const get = async (path, signal) => JSON.parse((await send({path, signal})).text);
+
+/** No path can name these keys, since browsers resolve even "%2e". @param {string} key */
+export const isDots = (key) => key === '.' || key === '..';
 
 /**
  * Browsers resolve "." and ".." in a URL's path, even where they are part of a key.

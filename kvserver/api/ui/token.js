@@ -3,6 +3,7 @@ import {$, $dialog, $field, onRender, render, write} from './dom.js';
 import {refreshAll} from './feed.js';
 import {joined} from './format.js';
 import {node} from './node.js';
+import {moveNote} from './place.js';
 import {Failure, send} from './requests.js';
 
 /**
@@ -13,7 +14,7 @@ import {Failure, send} from './requests.js';
 export function askForToken(refusal) {
   const prompt = $dialog('prompt');
   if (!prompt.open) {
-    write('prompt-reason', refusal?.message ?? '');
+    write('prompt-reason', joined(!node.value && moveNote, refusal?.message));
     write('prompt-failure', '');
     prompt.returnValue = '';
     prompt.showModal();

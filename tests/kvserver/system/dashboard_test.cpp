@@ -102,7 +102,8 @@ TEST_CASE("the dashboard finds, edits and deletes keys", "[system][ui]") {
 
   for (int key = 2; key < 300; ++key) client.put("/v1/kv/user/" + std::to_string(key), "");
   browser.click("#clear");
-  browser.wait_text("#question", "Delete 299 keys?");
+  browser.wait_text("#question", "Delete all keys that begin with user/?");
+  browser.wait_text("#consequence", "299 keys now");
   browser.wait_text("#command", "curl -X DELETE");
   browser.click("#yes");
   browser.wait_text("#told", "299 keys deleted.");
@@ -181,9 +182,9 @@ TEST_CASE("the dashboard asks for a token, and for another where its rights end"
   browser.click("dialog[open] button");
   browser.wait_text("#keys", "name");
   CHECK(cluster.client(1).get("/v1/kv/name").body == "text");
-  CHECK(browser.text("#warning").empty());
+  CHECK(browser.text("#problems").empty());
   std::ofstream(tokens) << "admin all\nadmin null\n";
-  browser.wait_text("#warning", "The next start of this node would fail");
+  browser.wait_text("#health", "its next start would fail");
 }
 
 TEST_CASE("the dashboard of a follower names another one that is slow", "[system][ui]") {
@@ -202,7 +203,8 @@ TEST_CASE("the dashboard of a follower names another one that is slow", "[system
     wait_for("the page says " + headline, is_shown, 3 * patience());
   };
   cluster.switch_disk(slow, "crawl", true);
-  write_until("Node " + std::to_string(slow) + " is slow: its disk takes");
+  write_until("Node " + std::to_string(slow) + " is slow.");
+  browser.wait_text("#problems", "A sync of its disk takes");
   cluster.switch_disk(slow, "crawl", false);
   write_until("Healthy.");
 }

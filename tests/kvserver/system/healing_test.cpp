@@ -162,8 +162,8 @@ TEST_CASE("the dashboard tells that its node heals, and what it waits for", "[sy
   wait_for("it answers", [&] { return cluster.client(3).get("/ui").status == 200; });
   Browser browser;
   browser.open("http://" + cluster.http(3) + "/ui");
-  browser.wait_text("#health", "It is healing.");
-  browser.wait_text("#reason", "waiting for the snapshot of a sound member");
+  browser.wait_text("#health", "Node 3 is healing");
+  browser.wait_text("#problems", "Waiting for the snapshot of a sound member");
   for (const int id : {1, 2}) cluster.restart(id);
   browser.wait_text("#health", "Healthy.");
 }
