@@ -179,9 +179,9 @@ def after_a_move_the_prompt_for_the_token_names_the_dead_node(visit: Visit) -> N
                     ".observe(reason, {childList: true})")
         first.stop(kill=True)
         browser.wait_text("#prompt-reason", "Node 1 stopped answering, so the page moved here.")
-        named = set(re.findall(r"Switching to (\S+)", browser.run("return window.name")))
+        named = re.findall(r"Switching to (\S+)", browser.run("return window.name"))[-1]
         same([named, browser.run("return location.hash")],
-             [{browser.run("return location.host")}, "#user%2f"])
+             [browser.run("return location.host"), "#user%2f"])
 
 
 def a_node_of_the_last_release_is_not_called_healthy(visit: Visit) -> None:

@@ -107,6 +107,28 @@ def a_kvserver_behind_a_proxy_is_believed(programs):
             kvctl.fails(7, "X-Raft-Index", f"put k 1 --json --urls={address} {PATIENT}")
 
 
+def a_node_that_lists_no_problems_is_judged_alike(programs):
+    """The proxy stands for a node of 0.14.0."""
+    with running(programs, 1) as (kvctl, cluster):
+        (node,) = cluster.nodes
+
+        def hides_problems(*request):
+            reply = node.ask(*request)
+            if not request[1].startswith("/v1/status"):
+                return reply
+            status = reply.json()
+            del status["problems"]
+            return reply._replace(body=json.dumps(status).encode())
+
+        with web_server(hides_problems) as old, node.short_disk():
+            cluster.wait(lambda: node.status()["problems"], "the disk is short")
+            for address in (node.http, old):
+                code, output, _ = kvctl.run(f"status --json --urls={address} {PATIENT}")
+                same([code, json.loads(output)["problems"]],
+                     [8, ["too few voters have disk space, so writes fail",
+                          "node 1 lacks disk space or file descriptors"]])
+
+
 def only_live_voters_that_miss_each_other_get_a_warning(programs):
     with running(programs, 3, Network()) as (kvctl, cluster):
         one, two, three = cluster.nodes
@@ -192,6 +214,7 @@ def a_replacement_ends_if_its_learner_is_removed(programs):
 
 
 CASES = [another_server_is_not_believed, a_kvserver_behind_a_proxy_is_believed,
+         a_node_that_lists_no_problems_is_judged_alike,
          only_live_voters_that_miss_each_other_get_a_warning,
          an_interrupted_replacement_changes_no_voter, a_replacement_ends_if_its_learner_is_removed]
 
