@@ -72,6 +72,7 @@ class Checks {
   std::vector<Finding> run(std::int64_t now) && {
     check_membership();
     check_leader();
+    check_copies();
     check_cluster();
     check_room();
     for (const View member : members_.items()) {
@@ -122,6 +123,19 @@ class Checks {
                member["id"].text() + " at " + member["raft"].text();
     }
     return links;
+  }
+
+  void check_copies() {
+    for (const View copy : status_["waits_for_copies"].items()) {
+      add({.code = "copy_waits",
+           .severity = Severity::critical,
+           .node = copy.number(),
+           .message = "the election waits for all voters, because the data directory of " +
+                      node_name(copy.number()) + " is a copy",
+           .remedy = "start the other voters, or, if the copy is up to date, run this in its "
+                     "directory: rm copied",
+           .log_delay = 5});
+    }
   }
 
   // A node learns of dead members before it gives up its leader, or its own leadership.

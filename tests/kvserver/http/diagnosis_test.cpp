@@ -100,6 +100,15 @@ TEST_CASE("a node tells an election from a lost majority, and names who is away"
   CHECK(listed(facts) == Texts{"error not_member 2"});
 }
 
+TEST_CASE("an election that waits for a copy names the node and the command", "[http][diagnosis]") {
+  Facts facts = healthy(2);
+  facts.status.leader = {};
+  facts.status.members[0].state = MemberState::silent;
+  facts.status.waits_for_copies = {{3}};
+  CHECK(listed(facts) == Texts{"critical copy_waits 3", "error no_leader 0", "error silent 1"});
+  CHECK_THAT(problems_of(facts, {}).at(0).remedy, Catch::EndsWith("rm copied"));
+}
+
 TEST_CASE("the problems of a node's disk name none of its files", "[http][diagnosis]") {
   Facts facts = healthy(1);
   facts.status.shortage = raft::Error{raft::Errc::storage_full, "/secret/log"};

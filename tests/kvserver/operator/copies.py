@@ -94,12 +94,12 @@ def expect_older_copy_to_lose_nothing(one: Node, overwrites: bool) -> None:
             if not path.is_dir() and not stays:
                 path.unlink()
         copy(f"{older}/.", second.data)
-        for times in (1, 2):
+        for _ in range(2):
             for node in (second, third):
                 node.stop(kill=True)
                 node.start()
             for node in (second, third):
-                wait_logged(node, WAITS, times)
+                wait_logged(node, WAITS, node.logged().count(WAITS) + 1)
         reply = third.ask("GET", "/v1/kv/paid?timeout=100ms")
         expect(reply.status == 503, reply)
         first.start()
