@@ -31,12 +31,13 @@ std::optional<ServiceBody> answer_due(const replica::Replica* replica, bool runs
   if (replica == nullptr) return std::nullopt;
   const core::Core& core = replica->core();
   const bool serves =
-      !replica->failure() && (core.knows(message.from) || core.leader() == message.from);
+      !replica->failure() && (core::knows(core, message.from) || core.leader() == message.from);
   if (is_any<VersionRequest>(message.body) && !replica->failure()) return VersionReply{};
   if (is_any<HealRequest>(message.body) && serves) return HealReply{};
   const auto* const digest = std::get_if<DigestRequest>(&message.body);
   if (digest == nullptr) return std::nullopt;
-  const bool knows = !serves || core.is_restoring() || digest->index <= core.applied_index();
+  const bool knows =
+      !serves || core.apply_queue().is_restoring() || digest->index <= core.applied_index();
   return knows ? std::optional<ServiceBody>(DigestReply{}) : std::nullopt;
 }
 
@@ -156,8 +157,8 @@ Conduct::Credit Conduct::credit_of(const core::Core& leader, NodeId peer) {
           progress.session,
           progress.match,
           progress.acked_round,
-          progress.last_heard - leader.election_deadline(),
-          progress.bytes_arrived - leader.election_deadline()};
+          progress.contact.last_heard() - leader.election_timer().deadline(),
+          progress.contact.bytes_arrived() - leader.election_timer().deadline()};
 }
 
 void Conduct::ignores(GroupId group, NodeId peer, const std::string& what,
@@ -258,7 +259,7 @@ void Conduct::sets_peers(const PeerAddresses& peers) {
   }
 }
 
-// Checks that the node dials every peer that one of its groups knows (Core::knows()). It may dial
+// Checks that the node dials every peer that one of its groups knows (core::knows()). It may dial
 // only two other kinds of node:
 // - A group's leader that the node does not list as a member.
 // - A removed leader from which the node still awaits replies.
@@ -270,7 +271,7 @@ void Conduct::check_peers() {
     if (replica == nullptr || is_removed_for_good(*replica)) continue;
     if (replica->failure() || replica->core().log().has_unstaged()) return;
     for (const NodeId id : world_.ids()) {
-      if (id != node_.id && replica->core().knows(id)) known.insert(id);
+      if (id != node_.id && core::knows(replica->core(), id)) known.insert(id);
       if (replica->awaits_answer_of(id)) tolerated.insert(id);
     }
   }
@@ -328,26 +329,26 @@ void Conduct::check_sleep(GroupId group, const replica::Replica& replica) {
   const core::Core& core = replica.core();
   const Status status = replica.status();
   const Membership& members = *status.membership.membership;
-  bool is_idle = status.applied == status.last_index && !core.waits_for_disk() && status.leader &&
-                 status.pending_proposals + status.pending_reads == 0 && !status.shortage &&
-                 status.receiving_bytes_total == 0 && !status.damage;
+  bool is_idle = status.applied == status.last_index && !core.write_queue().waits_for_disk() &&
+                 status.leader && status.pending_proposals + status.pending_reads == 0 &&
+                 !status.shortage && status.receiving_bytes_total == 0 && !status.damage;
   if (const core::Leader* const leader = core.leader_state()) {
     const auto is_heard = [&](NodeId id) {
-      return id == node_.id ||
-             now() - leader->peers.at(id).last_heard < core.options().timing.election_timeout;
+      return id == node_.id || now() - leader->peers.at(id).contact.last_heard() <
+                                   core.options().timing.election_timeout;
     };
     // Like `is_heard`, but measures up to core.now(), the last time passed to the core. A pause of
     // this process since then does not make the peers look unresponsive.
     const auto was_heard = [&](NodeId id) {
-      return id == node_.id ||
-             core.now() - leader->peers.at(id).last_heard < core.options().timing.election_timeout;
+      return id == node_.id || core.now() - leader->peers.at(id).contact.last_heard() <
+                                   core.options().timing.election_timeout;
     };
     is_idle = is_idle && !leader->transfer && !members.is_joint() &&
               has(members.version, Feature::sleep) && core::has_quorum(members, was_heard);
     for (const auto& [id, peer] : leader->peers) {
       const Member* const member = members.find(id);
       is_idle = is_idle && member != nullptr &&
-                (!is_heard(id) || (peer.commit_known == status.commit && !peer.catch_up));
+                (!is_heard(id) || (peer.report.commit == status.commit && !peer.catch_up));
     }
   }
   require(is_idle, group, "V31", "falls asleep with work left");

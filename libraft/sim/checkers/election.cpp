@@ -66,7 +66,7 @@ void check_timer(Ghost& ghost, WatchedNode& node, const Sight& now) {
   const auto is_self = [&](NodeId id) { return id == node.id; };
   const bool is_alone = core::has_quorum(*core.membership().membership, is_self) ||
                         core::has_quorum(*node.in_force, is_self);
-  if (is_alone || now.deadline == core.promised_until()) return;
+  if (is_alone || now.deadline == core.election_timer().promised_until()) return;
   const bool has_just_founded =
       now.term == Term{1} && now.vote == node.id && before.commit == Index{};
   const bool may_hurry = has_just_founded || now.leader_lost || before.leader_lost || !now.leader;
@@ -75,7 +75,7 @@ void check_timer(Ghost& ghost, WatchedNode& node, const Sight& now) {
                                  core.log().last_index() == Index{1} &&
                                  core.membership().index == Index{1};
   const Instant latest = std::max(now.clock + (is_only_candidate ? 3 * hurry_min : 2 * timeout),
-                                  core.promised_until());
+                                  core.election_timer().promised_until());
   if (now.deadline < earliest || now.deadline > latest) {
     ghost.report.violated("E11",
                           "the election timer of " + node_name(node.id) +
@@ -119,8 +119,8 @@ void check_stepping_down(Ghost& ghost, const WatchedNode& node, const Sight& now
 void check_is_heard(Ghost& ghost, WatchedNode& node, const Sight& now) {
   const Duration timeout = node.core->options().timing.election_timeout;
   const auto is_awaited = [&](const auto& item) {
-    return now.clock < item.second.first_answer_due &&
-           now.clock - item.second.bytes_arrived < timeout;
+    return now.clock < item.second.contact.first_answer_due() &&
+           now.clock - item.second.contact.bytes_arrived() < timeout;
   };
   const core::Leader* const leader = node.core->leader_state();
   if (!node.core->options().check_quorum || is_answered(node, now) ||

@@ -8,16 +8,16 @@ Sight look_at(const core::Core& core) {
   sight.vote = core.hard_state().vote;
   sight.role = core.role();
   sight.leader = core.leader();
-  sight.leader_lost = core.has_lost_leader();
+  sight.leader_lost = core.leader_contact().is_lost();
   sight.commit = core.commit();
   sight.applied = core.applied_index();
-  sight.handed_out = core.handed_out();
+  sight.handed_out = core.apply_queue().handed_out();
   sight.clock = core.now();
-  sight.deadline = core.election_deadline();
-  sight.contact = core.last_leader_contact();
+  sight.deadline = core.election_timer().deadline();
+  sight.contact = core.leader_contact().last_heard();
   if (const core::Leader* leader = core.leader_state()) {
     sight.term_start = leader->term_start;
-    for (const auto& [id, peer] : leader->peers) sight.hears_copy |= peer.health.is_copied;
+    for (const auto& [id, peer] : leader->peers) sight.hears_copy |= peer.report.health.is_copied;
     sight.begun = leader->reads.newest();
     sight.confirmed = sight.begun;
     if (const auto oldest = leader->reads.under_way()) sight.confirmed = {oldest->number.value - 1};

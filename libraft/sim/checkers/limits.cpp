@@ -71,7 +71,7 @@ void check_limits(Ghost& ghost, const WatchedNode& node, const Sight& now) {
   const auto violated = [&](const char* how) {
     ghost.report.violated("D10", node_name(node.id) + how + core::describe(*node.core));
   };
-  if (now.handed_out > now.applied && !node.core->is_restoring()) {
+  if (now.handed_out > now.applied && !node.core->apply_queue().is_restoring()) {
     const std::uint64_t unapplied = node.log.bytes_between(now.applied, now.handed_out);
     if (unapplied > node.core->options().tuning.apply_bytes_max + entry_bytes_max(limits)) {
       violated(" hands more out than its machine takes: ");

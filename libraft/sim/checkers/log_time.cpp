@@ -79,7 +79,7 @@ void LogTimeChecks::after_receive(const Watched& of, const Message& message) {
   // An erased replica may hear a leader, and leave its term at once.
   const bool follows = core.leader() == message.from || core.term() > message.term;
   if (mark != nullptr && mark->time && node.term <= message.term && follows &&
-      core.last_leader_contact() == core.now()) {
+      core.leader_contact().last_heard() == core.now()) {
     heard(of, message.term, *mark->time);
   }
   if (message.term != core.term()) return stepped(of);
@@ -176,8 +176,8 @@ void LogTimeChecks::stepped(const Watched& of) {
   if (starts_.contains(of.core.term())) return;
   check_election(of);
   const Instant own = of.world.node(of.core.id()).clock.at(of.world.now());
-  starts_[of.core.term()] = {of.core.id(), {of.core.log_time(own), own, of.world.now()}};
-  heard(of, of.core.term(), of.core.log_time(of.core.now()));
+  starts_[of.core.term()] = {of.core.id(), {core::log_time(of.core, own), own, of.world.now()}};
+  heard(of, of.core.term(), core::log_time(of.core, of.core.now()));
 }
 
 // The leader's own estimate is not visible, so the rule is applied to the ends of its range.
@@ -192,7 +192,7 @@ void LogTimeChecks::check_election(const Watched& of) {
   const auto by_rule = [&](TimeEstimate own_estimate) {
     std::map<Source, LogTime> least{{own_estimate.source, own_estimate.time}};
     for (const auto& [voter, estimate, at] : node.votes) {
-      const LogTime time = plus(estimate.time, leader.clock_at_start - at);
+      const LogTime time = plus(estimate.time, leader.clock.started() - at);
       LogTime& known = least.try_emplace(estimate.source, time).first->second;
       known = std::min(known, time);
     }
@@ -201,7 +201,7 @@ void LogTimeChecks::check_election(const Watched& of) {
     if (least.contains(Source::none)) return last;
     return std::clamp(least[Source::dated], last, plus(last, std::chrono::days(365)));
   };
-  const Duration since_election = core.now() - leader.clock_at_start;
+  const Duration since_election = core.now() - leader.clock.started();
   LogTime high{};
   LogTime low{Duration::max()};
   for (const Source source : {Source::none, Source::dated, Source::monotonic}) {
@@ -209,13 +209,15 @@ void LogTimeChecks::check_election(const Watched& of) {
     high = std::max(high, by_rule({source, own.high(source)}));
     low = std::min(low, by_rule({source, plus(own.low, -since_election)}));
   }
-  if (leader.time_at_start < low || leader.time_at_start > high) {
+  if (leader.clock.time_at_start() < low || leader.clock.time_at_start() > high) {
     of.world.violated(of.group, "L10",
                       node_name(core.id()) + " continues the log's clock at " +
-                          in_seconds(leader.time_at_start) + ", but its voters' estimates give " +
-                          in_seconds(low) + " to " + in_seconds(high));
+                          in_seconds(leader.clock.time_at_start()) +
+                          ", but its voters' estimates give " + in_seconds(low) + " to " +
+                          in_seconds(high));
   }
-  if (leader.added_by_dates > Duration{0}) of.world.effects().reach("dates advance the clock");
+  if (leader.clock.added_by_dates() > Duration{0})
+    of.world.effects().reach("dates advance the clock");
 }
 
 // With right dates, the log's clock is never ahead of true time, and has every outage. An election
@@ -235,7 +237,7 @@ void LogTimeChecks::check_promise(const Watched& of, Term last_term) {
   const LogTime high =
       plus(start.time, passed + clock_rounding + forward_since(world.outages(), start.truth));
   const Duration down = forward_since(world.outages(), std::max(start.truth, outages_count_from_));
-  const LogTime time = of.core.leader_state()->time_at_start;
+  const LogTime time = of.core.leader_state()->clock.time_at_start();
   const std::string leader =
       node_name(of.core.id()) + " continues the log's clock at " + in_seconds(time);
   if (time > high) {
@@ -257,7 +259,7 @@ void LogTimeChecks::ticked(const Watched& of, const replica::Replica& replica) {
   const bool has_stepped = std::exchange(node.steps_seen, wall.steps.size()) != wall.steps.size();
   if (has_stepped || of.world.now() < wall.unset_until) node.ticked_since_step = {};
   node.ticked_since_step += core.options().timing.tick;
-  const DatedTime& stored = core.durable_hard_state().dated;
+  const DatedTime& stored = core.write_queue().durable().dated;
   if (node.ticked_since_step >= time_to_store_date && !replica.failure() &&
       stored == core.hard_state().dated && stored.term == core.log().last().term &&
       node.newest.contains(stored.term)) {

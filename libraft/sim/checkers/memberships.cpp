@@ -73,7 +73,7 @@ void check_leaving(Ghost& ghost, const WatchedNode& leader, const Sight& now) {
   const auto could_lead = [&](NodeId id) {
     const auto peer = state.peers.find(id);
     return peer == state.peers.end() ||
-           (peer->second.match >= newest.index && !peer->second.has_declined);
+           (peer->second.match >= newest.index && !peer->second.report.has_declined);
   };
   if (!state.is_change_forced && std::ranges::none_of(newest.membership->voters(), could_lead)) {
     return;

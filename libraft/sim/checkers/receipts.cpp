@@ -16,7 +16,7 @@ const core::Progress* peer_of(const WatchedNode& node, NodeId id) {
 
 bool may_be_sticky(const core::Core& core) {
   if (!core.options().check_quorum) return false;
-  return core.is_leader() || (core.leader() && !core.has_lost_leader());
+  return core.is_leader() || (core.leader() && !core.leader_contact().is_lost());
 }
 
 /// E10, as of now: it has a working leader.
@@ -123,9 +123,9 @@ void check_answer(Ghost& ghost, WatchedNode& node, const Receipt& receipt, const
   if (is_stale) {
     // A replica that has stood still or slept moves this instant forward, like all its timers.
     const Duration moved = look_at(*node.core).deadline - receipt.before.deadline;
-    const bool is_heard = peer->last_heard != before.last_heard &&
-                          peer->last_heard != before.last_heard + moved &&
-                          peer->last_heard == node.core->now();
+    const bool is_heard = peer->contact.last_heard() != before.last_heard &&
+                          peer->contact.last_heard() != before.last_heard + moved &&
+                          peer->contact.last_heard() == node.core->now();
     if (peer->match != before.match || peer->acked_round != before.acked_round || is_heard) {
       violated("T6", " believes a stale answer: ");
     }
@@ -177,7 +177,8 @@ Receipt before_receipt(WatchedNode& node, const Message& message) {
   receipt.disk_version = node.disk->version();
   receipt.may_be_sticky = may_be_sticky(core);
   if (const core::Progress* peer = peer_of(node, message.from)) {
-    receipt.peer = {peer->session, peer->state, peer->match, peer->acked_round, peer->last_heard};
+    receipt.peer = {peer->session, peer->state, peer->match, peer->acked_round,
+                    peer->contact.last_heard()};
     const PeerMark* mark = peer_mark(message.body);
     if (mark != nullptr && message.term == core.term()) {
       ReadRound& confirmed = node.rounds[message.from];

@@ -42,7 +42,7 @@ void StaleRequests::forget(NodeId peer) {
 std::vector<Message> StaleRequests::take_unanswered(const core::Core& core) {
   std::vector<Message> unanswered;
   if (open_.empty()) return unanswered;
-  for (const Message& waiting : core.claims()) sends(waiting);
+  for (const Message& waiting : core.write_queue().claims()) sends(waiting);
   for (Open& open : std::exchange(open_, {})) {
     // A core drops the answers that still wait when its term changes.
     if (open.term == core.term()) unanswered.push_back(std::move(open.request));

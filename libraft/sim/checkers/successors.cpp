@@ -15,8 +15,8 @@ bool reaches_majority(const World& world, NodeId member, NodeId leader, const Me
   };
   const auto connects = [&](NodeId from, NodeId to) {
     if (world.node(from).process->host().connected().contains(to)) return true;
-    return world.replica(from, group)->core().knows(to) && world.network().is_port_open(to) &&
-           members.find(to)->address == world.node(to).address;
+    return core::knows(world.replica(from, group)->core(), to) &&
+           world.network().is_port_open(to) && members.find(to)->address == world.node(to).address;
   };
   const auto are_linked = [&](NodeId a, NodeId b) {
     if (!runs(a) || !runs(b)) return false;
@@ -38,7 +38,7 @@ bool lacks_successor(const World& world, NodeId leader, GroupId group) {
     if (!reaches_majority(world, id, leader, members, group)) return false;
     const core::Core& voter = world.replica(id, group)->core();
     return voter.membership().index == joint.index && voter.log().stable() >= joint.index &&
-           voter.durable_hard_state().term == leading.term();
+           voter.write_queue().durable().term == leading.term();
   });
 }
 

@@ -239,7 +239,7 @@ void Inquiries::await_membership(NodeId node) {
   const bool asks_for_any = random_.between(0, 2) == 0;
   const auto call = [this, node, asks_for_any](GroupLife& life, const Answer& answer) {
     const Index after = asks_for_any ? Index{} : life.replica()->applied_membership().index;
-    const std::optional<Index> named = life.replica()->core().named_by();
+    const std::optional<Index> named = life.replica()->core().own_membership().named_by();
     const bool is_due =
         asks_for_any && named && life.replica()->applied_membership().index >= *named;
     const auto done = [=, this, &life](const Result<Applied>& result) {

@@ -24,7 +24,7 @@ NodeId sound_member(const World& world, GroupId group, const std::set<NodeId>& e
     if (!node.damage_of(group).is_sound() || node.ledger.view(group).hard_state().erased) continue;
     // Skip a replica that is restoring a snapshot: we cannot tell yet whether its new state is
     // correct.
-    if (world.replica(id, group)->core().is_restoring()) continue;
+    if (world.replica(id, group)->core().apply_queue().is_restoring()) continue;
     const std::string replaced = storage::mark_name(group, storage::StateMark::replaced);
     if (node.disk->files().look_at(replaced) != nullptr) continue;
     if (!found || members.is_voter(id)) found = id;

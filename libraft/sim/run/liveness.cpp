@@ -422,8 +422,9 @@ void Liveness::elects() {
   const auto sends_rotten_file = [&](GroupId group) {
     const NodeId leader = world_.leader(group);
     if (!leader || !world_.node(leader).has_rotten_file) return false;
-    return std::ranges::any_of(world_.replica(leader, group)->core().leader_state()->peers,
-                               [](const auto& peer) { return peer.second.snapshot_failures > 0; });
+    return std::ranges::any_of(
+        world_.replica(leader, group)->core().leader_state()->peers,
+        [](const auto& peer) { return peer.second.snapshot.failures() > 0; });
   };
   if (!is_led && !has_failed() && std::ranges::any_of(world_.groups(), sends_rotten_file)) {
     is_led = world_.run_until([&] { return has_leader(); },
@@ -646,7 +647,8 @@ void Liveness::spares_stores() {
       const NodeId leader = world_.leader(group);
       if (!leader) return false;
       const auto& peers = world_.replica(leader, group)->core().leader_state()->peers;
-      return peers.contains(id) && peers.at(id).snapshot_failures > 0 && !peers.at(id).is_full;
+      return peers.contains(id) && peers.at(id).snapshot.failures() > 0 &&
+             !peers.at(id).report.is_full;
     });
   };
   const auto copies = [&] {

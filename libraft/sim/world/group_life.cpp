@@ -319,7 +319,7 @@ void GroupLife::follow_phases() {
 
 bool GroupLife::is_undisturbed() const {
   return !is_stopping_ && !replica()->failure() && !replica()->is_healing() &&
-         !replica()->core().lacks_machine() && !faulty_.is_blocked() &&
+         !replica()->core().apply_queue().lacks_machine() && !faulty_.is_blocked() &&
          node_.machine_faults.is_calm(world_.now());
 }
 
@@ -395,8 +395,8 @@ void GroupLife::check_damage() {
   // No comparison has judged the copy yet, even if its flaw is that of the state which it replaces.
   if (is_healed && !has_kept_log && damage.received != Index{}) damage.known_flaw = 0;
   // A state in dispute is set aside before the leader's snapshot takes its place.
-  const bool is_replaced =
-      world_.has_had_flaw(id_) && (!core.lacks_machine() || damage.received > core.applied_index());
+  const bool is_replaced = world_.has_had_flaw(id_) && (!core.apply_queue().lacks_machine() ||
+                                                        damage.received > core.applied_index());
   if (is_healing && is_replaced) damage.is_set_aside = true;
   if (!is_healing && !replica()->failure()) {
     damage.is_set_aside = damage.has_peers_store = false;

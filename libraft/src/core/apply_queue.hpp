@@ -6,7 +6,7 @@
 #include <vector>
 
 #include "core/log.hpp"
-#include "core/pace.hpp"
+#include "core/policy/pace.hpp"
 #include "core/ready.hpp"
 
 namespace raft::core {
@@ -35,7 +35,9 @@ class ApplyQueue {
   Index applied_index() const { return applied_; }
   Index handed_out() const { return handed_out_; }
   bool is_restoring() const { return restoring_.has_value(); }
+  /// The machine is lost, and no restore is under way.
   bool lacks_machine() const { return restoring_ == no_restore_yet; }
+  /// When the machine was given the oldest entry that it has not applied.
   std::optional<Instant> applying_since() const {
     return unapplied_.empty() ? std::nullopt : std::optional(unapplied_.front().since);
   }

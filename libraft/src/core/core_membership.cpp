@@ -4,18 +4,11 @@
 #include "core/core.hpp"
 #include "core/describe.hpp"
 #include "core/membership_change.hpp"
-#include "core/quorum.hpp"
+#include "core/policy/change_checks.hpp"
+#include "core/policy/promotion.hpp"
 #include "util/assert.hpp"
 
 namespace raft::core {
-namespace {
-
-bool one_more_enlarges_majority(std::size_t voters) { return voters % 2 == 1; }
-
-/// Whether a node reports that it reaches no majority, or will be able to report that only later.
-bool may_lack_majority(const Health& health) { return health.declines || hides_decline(health); }
-
-}  // namespace
 
 Result<EntryId> Core::change_membership(const MembershipChange& change, Instant now) {
   now_ = std::max(now_, now);
@@ -27,7 +20,7 @@ Result<EntryId> Core::change_membership(const MembershipChange& change, Instant 
     return Error{Errc::transferring,
                  "the leader is new and has not committed an entry of its term yet"};
   }
-  if (!change_is_possible()) return change_under_way(change_waits_for());
+  if (!change_is_possible()) return change_under_way(change_waits_for(*this));
   const LoggedMembership current = membership();
   if (change.expected_index && *change.expected_index != current.index) {
     return Error{Errc::conflict, "the membership in force was set at " + to_string(current.index)};
@@ -39,7 +32,8 @@ Result<EntryId> Core::change_membership(const MembershipChange& change, Instant 
     return EntryId{log_.term_at(current.index).value_or(log_.base().last.term), current.index};
   }
   if (!change.force) {
-    if (const auto objection = objection_to_change(*next)) return refusal_for(*objection);
+    if (const auto objection = objection_to_change(*next, leader_view()))
+      return refusal_for(*objection);
   }
   leader->is_change_forced = change.force;
   return append_membership(*std::move(next));
@@ -61,31 +55,6 @@ bool Core::raise_version(ClusterVersion version, Instant now) {
 /// One change at a time: the last one must be committed and complete.
 bool Core::change_is_possible() const {
   return membership().index <= hard_.commit && !membership().membership->is_joint();
-}
-
-ChangeWait Core::change_waits_for() const {
-  const Membership& current = *membership().membership;
-  if (!change_is_possible()) {
-    if (!current.is_joint() || membership().index > hard_.commit || !leader_at_hand()) return {};
-    // A follower infers the wait: otherwise the entry that ends a joint membership follows its
-    // commit at once.
-    std::vector<NodeId> voters = current.voters();
-    if (is_leader() ? !waits_for_successor() : std::ranges::count(voters, leader_) > 0) return {};
-    return {leader_, std::move(voters)};
-  }
-  ChangeWait wait;
-  const auto declines = [&](NodeId id) {
-    if (id == options_.id) return declines_;
-    if (!is_leader()) return false;
-    const Progress& peer = leader_state()->peers.at(id);
-    return peer.health.declines && !peer.is_silent(now_, options_.timing.election_timeout);
-  };
-  for (const Member& member : current.members) {
-    if (member.role != Role::learner || !member.promote || !declines(member.id)) continue;
-    if (!one_more_enlarges_majority(current.voters().size())) break;
-    wait.learners.push_back(member.id);
-  }
-  return wait;
 }
 
 EntryId Core::append_membership(Membership next) {
@@ -124,30 +93,15 @@ Progress& Core::add_peer(NodeId id) {
                     options_.timing.election_timeout / 4);
   return leader.peers
       .insert_or_assign(
-          id, Progress(fresh_session(), log_.last_index().next(), std::move(inflight), now_))
+          id, Progress({next_session_++}, log_.last_index().next(), std::move(inflight), now_))
       .first->second;
-}
-
-void Core::memberships_committed_after(Index before) {
-  // A copy, for membership_committed() may change the log.
-  std::vector<LoggedMembership> committed;
-  for (const LoggedMembership& logged : log_.memberships()) {
-    if (logged.index > before && logged.index <= hard_.commit) committed.push_back(logged);
-  }
-  for (const LoggedMembership& logged : committed) membership_committed(logged);
 }
 
 void Core::membership_committed(const LoggedMembership& current) {
   note(NoteKind::membership_committed, {}, current.index);
   ready_.needs_other_peers = true;
   const Membership& membership = *current.membership;
-  follow_return(current);
-  if (membership.names(options_.id, options_.instance)) {
-    if (!named_by_ && !hard_.erased) named_by_ = current.index;
-    if (removed_by_ < current.index) removed_by_.reset();  // It was added again.
-  } else if (named_by_ && !membership.is_joint()) {
-    removed_by_ = current.index;
-  }
+  own_membership_.membership_committed(current, log_, hard_);
   if (membership.is_joint() || membership.is_voter(options_.id)) return;
   if (current.index != this->membership().index) return;  // A later one is in force.
   if (is_leader()) {
@@ -156,7 +110,8 @@ void Core::membership_committed(const LoggedMembership& current) {
     note(NoteKind::stepped_down_removed, {}, current.index);
     for (auto& [id, peer] : leading()->peers) send_heartbeat(id, peer);
     // A second candidate beside the target of a transfer could split the votes.
-    const NodeId successor = asked_to_campaign() ? asked_to_campaign() : best_successor(outlook());
+    const NodeId asked = leading()->asked_to_campaign();
+    const NodeId successor = asked ? asked : best_successor(leader_view());
     if (successor) claim(successor, TimeoutNow{});
   }
   if (is_leader() || removed()) become_follower(hard_.term, is_leader() ? NodeId{} : leader_);
@@ -169,23 +124,9 @@ void Core::leave_joint_if_due() {
   const LoggedMembership& current = membership();
   if (!current.membership->is_joint() || current.index > hard_.commit) return;
   // The target of a transfer would lose its election to an entry that it lacks.
-  if (asked_to_campaign() || waits_for_successor()) return;
+  if (leader->asked_to_campaign() || waits_for_successor(*leader, options_.id, current)) return;
   note(NoteKind::joint_left, {}, current.index);
   append_membership(leave(*current.membership));
-}
-
-/// On a leader in a joint membership: whether it would give up its vote to voters that cannot elect
-/// a successor. It sees only its own links, so it relies on their reports. The answer that
-/// acknowledges the joint entry already covers both halves: see decline_leadership().
-bool Core::waits_for_successor() const {
-  const Leader& leader = *leader_state();
-  const auto could_lead = [&](NodeId id) {
-    if (id == options_.id) return true;
-    const Progress& peer = leader.peers.at(id);
-    return peer.match >= membership().index && !peer.has_declined;
-  };
-  return !leader.is_change_forced &&
-         std::ranges::none_of(membership().membership->voters(), could_lead);
 }
 
 // Thesis 4.2.1: rounds of replication, each up to what the log held when it began. A round that
@@ -210,26 +151,7 @@ void Core::promote_learners() {
   if (leader == nullptr || leader->transfer || hard_.commit < leader->term_start) return;
   if (!change_is_possible()) return;
   MembershipChange change;
-  NodeId doubtful;
-  for (const Member& member : membership().membership->members) {
-    if (member.role != Role::learner || !member.promote) continue;
-    const auto peer = leader->peers.find(member.id);
-    if (peer == leader->peers.end() || !peer->second.catch_up) continue;
-    const bool can_write = !peer->second.is_silent(now_, options_.timing.election_timeout) &&
-                           !why_stateless(member.id) && !why_cannot_write(member.id, Space::needed);
-    if (!peer->second.catch_up->caught_up || !can_write) continue;
-    if (!may_lack_majority(peer->second.health)) {
-      change.promote.push_back(member.id);
-    } else if (!doubtful) {
-      doubtful = member.id;
-    }
-  }
-  // A voter that reaches only the leader is of no use in an election, so it must not enlarge the
-  // majority.
-  if (doubtful && !one_more_enlarges_majority(membership().membership->voters().size() +
-                                              change.promote.size())) {
-    change.promote.push_back(doubtful);
-  }
+  change.promote = learners_to_promote(leader_view());
   if (change.promote.empty()) return;
   Result<Membership> next = enter(*membership().membership, change);
   RAFT_ASSERT(next.has_value());
@@ -244,7 +166,7 @@ void Core::release_departing() {
   std::erase_if(leader->peers, [&](const auto& item) {
     const auto& [id, peer] = item;
     if (!peer.departing) return false;
-    const bool knows = peer.commit_known >= peer.departing->membership;
+    const bool knows = peer.report.commit >= peer.departing->membership;
     if (!knows && now_ < peer.departing->deadline) return false;
     note(NoteKind::departing_released, id);
     ready_.needs_other_peers = true;
@@ -255,7 +177,8 @@ void Core::release_departing() {
 /// A node that never campaigns hears of its removal only where it asks: for the vote of no
 /// directory.
 void Core::ask_whether_removed() {
-  if (!named_by_ || removed() || membership().membership->is_voter(options_.id)) return;
+  if (!own_membership_.was_named() || removed() || membership().membership->is_voter(options_.id))
+    return;
   for (const Member& member : membership().membership->members) {
     if (member.id == options_.id) continue;
     claim(member.id, PreVoteRequest{hard_.term.next(), log_.last(), InstanceId{}});
@@ -272,27 +195,9 @@ void Core::tell_if_removed(NodeId sender) {
 }
 
 void Core::on(const Message& message, const Removed& news) {
-  const LoggedMembership& own = membership();
-  // A node that no committed membership has named yet cannot have been removed: the entry that
-  // added it was replaced, and it may be joining again.
-  if (!named_by_ || removed()) return;
-  // This node's log may already hold a later membership that adds it again.
-  if (news.membership < own.index) return;
-  // At the same index this log has either the entry of the removal or one that will be replaced by
-  // it. Only a committed membership that names this node disproves the removal.
-  const bool is_named = own.membership->names(options_.id, options_.instance);
-  if (news.membership == own.index && own.index <= hard_.commit && is_named) return;
+  if (!own_membership_.accept_removal(news.membership, log_, hard_.commit)) return;
   note(NoteKind::removed, message.from, news.membership);
-  removed_by_ = news.membership;
   become_follower(hard_.term, NodeId{});
-}
-
-// A removed node that is added again with its data serves again. This is read from the log, so that
-// it is rolled back when the log is truncated.
-bool Core::removed() const {
-  const LoggedMembership& own = membership();
-  return removed_by_ &&
-         (own.index <= *removed_by_ || !own.membership->names(options_.id, options_.instance));
 }
 
 }  // namespace raft::core

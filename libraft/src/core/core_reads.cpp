@@ -6,14 +6,33 @@
 #include "util/assert.hpp"
 
 namespace raft::core {
+namespace {
+
+/// Whether a forwarded read needs no round. When the read began, neither the asker nor this node
+/// had voted in a later term. If the two are a majority, no later leader had been elected by then.
+/// The asker has promised nothing about its future votes, so this extends no lease.
+bool confirms_read(const Core& core, NodeId asker) {
+  const Leader& leader = *core.leader_state();
+  if (!asker || !leader.serves_reads(core.commit())) return false;
+  // Only an answer in this session says whether the asker is a copy.
+  const Progress* const peer = leader.find(asker);
+  const bool has_answered = peer != nullptr && peer->shown != Index{};
+  const auto is_witness = [&](NodeId id) {
+    return id == core.id() || (id == asker && has_answered);
+  };
+  return is_quorum(*core.membership().membership, is_witness, leader, core.commit());
+}
+
+}  // namespace
 
 Result<std::uint64_t> Core::request_read(bool lease, Instant now, NodeId asker) {
   now_ = std::max(now_, now);
   dirty_ = true;
   Leader* leader = leading();
   if (leader == nullptr) return Errc::not_leader;
-  const bool has_lease = lease && lease_serves();
-  if (has_lease || confirms_read(asker)) {
+  const bool has_lease = lease && options_.lease_reads && leader->serves_reads(hard_.commit) &&
+                         leader->lease.runs_at(now_);
+  if (has_lease || confirms_read(*this, asker)) {
     const std::uint64_t ticket = next_ticket_++;
     if (has_lease) ++lease_reads_;
     ready_.reads.push_back({ticket, hard_.commit});
@@ -24,45 +43,20 @@ Result<std::uint64_t> Core::request_read(bool lease, Instant now, NodeId asker) 
   return ticket;
 }
 
-/// A new leader knows the commit index only once an entry of its own term is committed
-/// (thesis 6.4).
-bool Core::serves_reads() const {
-  const Leader* leader = leader_state();
-  return leader != nullptr && hard_.commit >= leader->term_start &&
-         hard_.commit >= leader->reads_held_for;
-}
-
-bool Core::lease_serves() const {
-  return options_.lease_reads && serves_reads() && leader_state()->lease.runs_at(now_);
-}
-
-/// Whether a forwarded read needs no round. When the read began, neither the asker nor this node
-/// had voted in a later term. If the two are a majority, no later leader had been elected by then.
-/// The asker has promised nothing about its future votes, so this extends no lease.
-bool Core::confirms_read(NodeId asker) const {
-  if (!asker || !serves_reads()) return false;
-  // Only an answer in this session says whether the asker is a copy.
-  const auto peer = leader_state()->peers.find(asker);
-  const bool has_answered = peer != leader_state()->peers.end() && peer->second.shown != Index{};
-  const auto is_witness = [&](NodeId id) {
-    return id == options_.id || (id == asker && has_answered);
-  };
-  return is_quorum(is_witness);
-}
-
 // This turn's appends carry the number of the round. A voter that gets no append is sent a
 // heartbeat, unless it is a spare.
 void Core::begin_read_round() {
   Leader& leader = *leading();
-  if (!leader.reads.has_waiting() || !leader.reads.may_begin(now_) || !serves_reads()) return;
+  if (!leader.reads.has_waiting() || !leader.reads.may_begin(now_)) return;
+  if (!leader.serves_reads(hard_.commit)) return;
   leader.reads.begin(hard_.commit, now_);
   note(NoteKind::read_round_started, {}, hard_.commit);
   for (auto& [id, peer] : leader.peers) {
-    if (!membership().membership->is_voter(id) || peer.is_read_spare) continue;
+    if (!membership().membership->is_voter(id) || peer.spare.for_reads) continue;
     const bool append_goes = peer.state == Progress::State::replicate && !peer.fetching &&
                              !peer.inflight.is_full() &&
                              peer.next <= leader.group_commit.released() &&
-                             peer.next >= log_.memory_first() && !peer.is_append_spare;
+                             peer.next >= log_.memory_first() && !peer.spare.for_appends;
     if (!append_goes) send_heartbeat(id, peer);
   }
   confirm_read_round();
@@ -78,23 +72,15 @@ void Core::confirm_read_round() {
       const auto peer = leader->peers.find(id);
       return peer != leader->peers.end() && peer->second.acked_round >= number;
     };
-    if (!is_quorum(confirmed)) return;
+    if (!is_quorum(*membership().membership, confirmed, *leader, hard_.commit)) return;
     const ReadQueue::Round round = leader->reads.confirm(now_);
-    choose_read_spares(number);
+    choose_read_spares(leader->peers, *membership().membership, number, allows_spares(*this), now_);
     note(NoteKind::read_round_confirmed, {}, round.index);
     if (options_.lease_reads) {
       leader->lease.extend(round.begun, options_.timing.election_timeout);
       note(NoteKind::lease_extended);
     }
     if (round.ticket) ready_.reads.push_back({*round.ticket, round.index});
-  }
-}
-
-/// Pending reads fail when the leadership ends; their callers ask the next leader.
-void Core::fail_reads() {
-  for (const std::uint64_t ticket : leading()->reads.abandon()) {
-    note(NoteKind::reads_failed);
-    ready_.reads.push_back({ticket, std::nullopt});
   }
 }
 

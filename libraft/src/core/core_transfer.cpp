@@ -13,7 +13,7 @@ Result<NodeId> Core::transfer_leadership(NodeId target, Instant now) {
   if (leader == nullptr) return Errc::not_leader;
   recall_spares();  // Also without a successor: this node may be about to stop.
   const bool is_named = bool(target);
-  if (!is_named) target = best_successor(outlook());
+  if (!is_named) target = best_successor(leader_view());
   if (target == options_.id) {
     if (leader->transfer) abort_transfer();
     return target;
@@ -25,7 +25,7 @@ Result<NodeId> Core::transfer_leadership(NodeId target, Instant now) {
     return Error{Errc::invalid_argument, "only another voter can take leadership over"};
   }
   if (leader->transfer && leader->transfer->target == target) return target;
-  if (const auto objection = objection_to(target, outlook()); objection && is_named) {
+  if (const auto objection = objection_to(target, leader_view()); objection && is_named) {
     return refusal_for({*objection, {}, target});
   }
   note(NoteKind::transfer_started, target);
@@ -50,17 +50,6 @@ void Core::send_timeout_now_if_ready() {
   claim(leader.transfer->target, TimeoutNow{});
 }
 
-/// On a leader: the target of the pending transfer, once TimeoutNow has left. Otherwise 0.
-NodeId Core::asked_to_campaign() const {
-  const std::optional<Transfer>& transfer = leader_state()->transfer;
-  return transfer && transfer->sent ? transfer->target : NodeId{};
-}
-
-void Core::check_transfer() {
-  const Leader& leader = *leading();
-  if (leader.transfer && now_ >= leader.transfer->deadline) abort_transfer();
-}
-
 void Core::abort_transfer() {
   Leader& leader = *leading();
   note(NoteKind::transfer_aborted, leader.transfer->target);
@@ -70,36 +59,8 @@ void Core::abort_transfer() {
 }
 
 void Core::on(const Message& message, const TimeoutNow&) {
-  if (is_leader() || is_restoring() || !may_campaign() || message.from != leader_) return;
-  campaign(true);
-}
-
-Outlook Core::outlook() const {
-  const Leader& leader = *leader_state();
-  return {leader.peers,
-          *membership().membership,
-          now_,
-          options_.timing.election_timeout,
-          health(),
-          full_since_,
-          writing_since(),
-          applying_since(),
-          leader.unwilling,
-          avoided_,
-          options_.hand_over_when_slow,
-          leader.has_backlog && applied_index() >= leader.term_start};
-}
-
-void Core::hand_over_if_troubled() {
-  Leader& leader = *leading();
-  if (leader.transfer) return;
-  const Succession::Advice advice = succession_.advise(outlook());
-  if (advice.tests_disks && hard_.commit == log_.last_index()) append_as_leader(Noop{});
-  if (!advice.handover) return;
-  const NodeId successor = advice.handover->to;
-  note(NoteKind::bad_disk_hands_over, successor);
-  ready_.handover = advice.handover;
-  leader.transfer = Transfer{successor, now_ + options_.timing.election_timeout};
+  if (is_leader() || applies_.is_restoring() || message.from != leader_) return;
+  if (own_membership_.may_campaign(log_, hard_)) campaign(true);
 }
 
 }  // namespace raft::core

@@ -125,7 +125,7 @@ std::string describe(const Core& core) {
       to_string(log.stable()) + " commit " + to_string(core.commit()) + " applied " +
       to_string(core.applied_index()) + " members " + to_string(*core.membership().membership) +
       " since " + to_string(core.membership().index);
-  if (core.has_lost_leader()) text += " leader-lost";
+  if (core.leader_contact().is_lost()) text += " leader-lost";
   if (core.removed()) text += " removed";
   if (const Leader* leader = core.leader_state()) {
     for (const auto& [id, peer] : leader->peers) text += describe(id, peer);

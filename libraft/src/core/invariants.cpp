@@ -16,13 +16,16 @@ Violation violated(const char* id, const char* rule) { return std::string(id) + 
 Violation check_marks(const Core& core) {
   const Log& log = core.log();
   if (core.commit() > log.last_index()) return violated("L5", "commit is above the last entry");
-  if (core.handed_out() > core.commit()) return violated("C6", "an uncommitted entry was applied");
-  if (core.applied_index() > core.handed_out()) return violated("L5", "applied what was not given");
-  if (log.base().last.index > core.handed_out()) return violated("L5", "base is above applied");
+  if (core.apply_queue().handed_out() > core.commit())
+    return violated("C6", "an uncommitted entry was applied");
+  if (core.applied_index() > core.apply_queue().handed_out())
+    return violated("L5", "applied what was not given");
+  if (log.base().last.index > core.apply_queue().handed_out())
+    return violated("L5", "base is above applied");
   if (log.stable() > log.last_index()) return violated("L3", "stable is above the last entry");
   if (log.last().term > core.term()) return violated("L3", "an entry is newer than the term");
   if (log.memory_first() > log.last_index().next()) return violated("L3", "tail has a gap");
-  if (!core.claims().empty() && !core.waits_for_disk()) {
+  if (!core.write_queue().claims().empty() && !core.write_queue().waits_for_disk()) {
     return violated("T2", "a message waits for a disk that has nothing to write");
   }
   return std::nullopt;
@@ -92,7 +95,7 @@ Violation check_delta(const Core& core, const Previous& previous) {
   }
   if (core.commit() < previous.commit) return violated("L5", "the commit index fell");
   if (core.applied_index() < previous.applied) return violated("L5", "applied fell");
-  if (core.handed_out() < previous.handed_out)
+  if (core.apply_queue().handed_out() < previous.handed_out)
     return violated("C7", "entries were handed out twice");
   if (core.role() == RoleNow::leader && previous.role == RoleNow::leader &&
       core.term() == previous.term) {
@@ -119,7 +122,7 @@ std::optional<std::string> check_invariants(const Core& core, Previous& previous
               core.role(),
               core.commit(),
               core.applied_index(),
-              core.handed_out(),
+              core.apply_queue().handed_out(),
               core.log().last_index(),
               core.log().last().term};
   if (found) *found += " | " + describe(core);

@@ -54,12 +54,10 @@ void Inflight::clear() {
 }
 
 Progress::Progress(PeerSession with, Index from, Inflight limits, Instant now)
-    : session(with), next(from), inflight(std::move(limits)), last_heard(now) {}
+    : session(with), next(from), inflight(std::move(limits)), contact(now) {}
 
 void Progress::restart(PeerSession with) {
   session = with;
-  heartbeat_sent.reset();
-  heard_clock = {};
   acked_round = ReadRound{};
   commit_sent = Index{};
   shown = Index{};
@@ -68,12 +66,39 @@ void Progress::restart(PeerSession with) {
   become_probe();
 }
 
+bool Progress::accepted(Index upto, Index base, Index commit, Instant now) {
+  shown = std::max(shown, upto);
+  if (upto > match) {
+    match = upto;
+    next = std::max(next, upto.next());
+    snapshot.forget_failures();
+  }
+  inflight.acknowledged(match, now);
+  const State before = state;
+  if (state == State::probe) {
+    become_replicate();
+  } else if (state == State::snapshot && match >= base &&
+             (!offered || match >= offered->meta.last.index)) {
+    // The snapshot was installed, or the peer's log reaches this log's base again.
+    become_replicate();
+  } else if (state == State::snapshot && offered && match >= offered->meta.last.index) {
+    // The snapshot was installed, but this log has been compacted beyond it: another must follow.
+    become_probe();
+  }
+  if (state == State::replicate && has_caught_up(commit)) {
+    snapshot.release_all_entries();
+  } else {
+    snapshot.release_entries(match);
+  }
+  return state == State::replicate && before != State::replicate;
+}
+
 void Progress::become_probe() {
   // Entries up to `match` are known to be there.
   if (state == State::snapshot || match.value > 0) next = match.next();
   state = State::probe;
   probed = Index{};
-  is_append_spare = false;
+  spare.for_appends = false;
   paused = false;
   fetching = false;
   offered.reset();
@@ -91,7 +116,7 @@ void Progress::become_replicate() {
 
 void Progress::become_snapshot() {
   state = State::snapshot;
-  is_append_spare = false;
+  spare.for_appends = false;
   paused = false;
   fetching = false;
   offered.reset();

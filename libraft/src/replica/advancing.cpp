@@ -62,7 +62,7 @@ void Replica::job_done(const lifecycle::Job& job, lifecycle::Workpiece& piece) {
     const Duration took = context_.ports.driver.now() - piece.begun;
     return snapshots_.captured(std::move(**piece.capture), took);
   }
-  if (core_.is_restoring()) return;
+  if (core_.apply_queue().is_restoring()) return;
   repair_.comparisons().begin(std::move(**piece.capture),
                               std::get<Compare>(job.entries.back()->body).trusted);
 }

@@ -73,7 +73,7 @@ bool Context::is_other_directory(NodeId peer) const {
 bool Context::is_proven_member(NodeId peer) const {
   const std::optional<InstanceId> directory = ports.driver.directory_of(peer);
   return ports.transport.is_proven(peer) &&
-         (directory ? is_member(core, peer, *directory) : core.knows(peer));
+         (directory ? is_member(core, peer, *directory) : core::knows(core, peer));
 }
 
 std::optional<LastHeartbeat> Context::last_heartbeat(NodeId peer) const {

@@ -69,7 +69,7 @@ void Replica::receive(ServiceMessage message, Reply reply) try {
                                std::holds_alternative<Chunk>(message.body) ||
                                std::holds_alternative<VersionRequest>(message.body) ||
                                std::holds_alternative<VersionReply>(message.body);
-  const bool is_stranger = !core_.knows(from) && from != core_.leader();
+  const bool is_stranger = !core::knows(core_, from) && from != core_.leader();
   // A DigestRequest from an unknown node receives an empty reply instead of a disconnect. The
   // sender may be a valid member: replicas that are far apart in the log can have different
   // memberships.
@@ -166,7 +166,7 @@ void Replica::peer_is_sending(NodeId peer, Duration clock, Instant at) {
 /// Handles a peer's refusal of this node's handshake. This replica fails if its id is taken, if it
 /// was removed, if its data was restored from an old copy, or if its release is too old.
 void Replica::refused(NodeId peer, const Refused& why) {
-  if (!core_.knows(peer)) return;
+  if (!core::knows(core_, peer)) return;
   if (why.reason == Refusal::rolled_back) return fail({Errc::id_taken, why.detail});
   if (why.reason == Refusal::version && why.membership > Index{} && why.group == group()) {
     return fail({Errc::newer_format, why.detail});
@@ -177,7 +177,7 @@ void Replica::refused(NodeId peer, const Refused& why) {
   // - This node is still joining: no committed membership has listed it yet. The peer may mistake
   //   it for an earlier node with the same id. The reply to this node's JoinRequest will tell
   //   whether the id is free.
-  if (why.membership < core_.membership().index || !core_.was_named()) return;
+  if (why.membership < core_.membership().index || !core_.own_membership().was_named()) return;
   // Do not fail this replica yet if a local request can still complete. There are two cases:
   // 1. The replica has not applied its own removal yet, and a write is waiting to be applied.
   // 2. The request to remove this node is waiting for the leader's reply.

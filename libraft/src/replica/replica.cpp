@@ -229,7 +229,7 @@ void Replica::tell_trouble(Instant now) {
   if (trouble.empty()) trouble = snapshots_.stuck_peers();
   Duration patience = context_.is_healing() ? stuck : Duration{0};
   if (trouble.empty() && core_.is_leader()) {
-    trouble = describe(core_.change_waits_for());
+    trouble = describe(core::change_waits_for(core_));
     patience = 2 * context_.options.timing.election_timeout;  // New nodes must connect first.
   }
   if (trouble.empty()) {
@@ -247,11 +247,12 @@ void Replica::tell_trouble(Instant now) {
 bool Replica::is_quiet(Instant now) const {
   const Index last = core_.log().last_index();
   const Callers& callers = requests_.callers();
-  return core_.commit() == last && context_.applied == last && !core_.waits_for_disk() &&
-         callers.only_wait() && callers.all(Awaited::comparison).empty() &&
-         callers.all(Awaited::ruling).empty() && !context_.is_stopping() &&
-         context_.machine.state().is_idle() && context_.files_queue.is_idle() &&
-         snapshots_.is_idle() && upkeep_.is_idle() && !core_.is_copied() && !needs_to_wake(now);
+  return core_.commit() == last && context_.applied == last &&
+         !core_.write_queue().waits_for_disk() && callers.only_wait() &&
+         callers.all(Awaited::comparison).empty() && callers.all(Awaited::ruling).empty() &&
+         !context_.is_stopping() && context_.machine.state().is_idle() &&
+         context_.files_queue.is_idle() && snapshots_.is_idle() && upkeep_.is_idle() &&
+         !core_.is_copied() && !needs_to_wake(now);
 }
 
 /// The host asks a sleeping replica this once a second.
@@ -363,7 +364,7 @@ void Replica::fetch(const core::LogFetch& wanted) {
       [this, wanted, entries] {
         if (context_.has_failed()) return;
         const bool is_missing = !wanted.peer && *entries && (*entries)->empty() &&
-                                core_.handed_out().next() == wanted.first;
+                                core_.apply_queue().handed_out().next() == wanted.first;
         if (is_missing) {
           *entries =
               Error{Errc::corrupt, "the log lacks the committed entry " + to_string(wanted.first)};
@@ -381,7 +382,8 @@ void Replica::fetch(const core::LogFetch& wanted) {
 /// Reads may need space: a log that was closed because of a full disk must be opened. Tried again.
 void Replica::no_entries_to_apply(const core::LogFetch& wanted, const Error& error) {
   constexpr Duration pause = std::chrono::milliseconds(200);
-  if (wanted.first != core_.handed_out().next()) return;  // A snapshot has taken their place.
+  if (wanted.first != core_.apply_queue().handed_out().next())
+    return;  // A snapshot has taken their place.
   if (error.code != Errc::storage_full) return fail(error);
   fetch_again_ = wanted;
   fetch_again_at_ = sleep_.now() + pause;
@@ -391,7 +393,8 @@ void Replica::soft_state_changed(const core::SoftState& soft) {
   if (soft.leader != context_.told_leader) {
     const Instant now = sleep_.now();
     if (context_.told_leader)
-      leader_lost_at_ = context_.told_leader == core_.id() ? now : core_.last_leader_contact();
+      leader_lost_at_ =
+          context_.told_leader == core_.id() ? now : core_.leader_contact().last_heard();
     elected_in_ = leader_lost_at_ ? now - *leader_lost_at_ : Duration{0};
     led_since_ = now;
     context_.told_leader = soft.leader;
@@ -414,9 +417,9 @@ void Replica::observe(const core::Note& note) {
       break;
     case NoteKind::became_leader:
       ++context_.counters.elections_won;
-      if (core_.is_leader() && core_.leader_state()->added_by_dates > Duration{0}) {
+      if (core_.is_leader() && core_.leader_state()->clock.added_by_dates() > Duration{0}) {
         log_dated_gap(context_.ports.log, "the outage, measured by the voters' dates,",
-                      core_.leader_state()->added_by_dates);
+                      core_.leader_state()->clock.added_by_dates());
       }
       break;
     case NoteKind::membership_committed:
@@ -514,7 +517,9 @@ void Replica::stop() {
 
 // --- state ---
 
-bool Replica::is_idle() const { return requests_.callers().empty() && !core_.waits_for_disk(); }
+bool Replica::is_idle() const {
+  return requests_.callers().empty() && !core_.write_queue().waits_for_disk();
+}
 
 Standing Replica::standing() const {
   Index named_at;

@@ -82,13 +82,13 @@ Status Replica::status() const {
   status.version = core_.log().membership_at(core_.commit()).membership->version;
   status.members = versions_.of_members(*status.membership.membership);
   status.version_waits_for = versions_.waits_for(*status.membership.membership);
-  if (!context_.has_failed()) status.change_waits_for = describe(core_.change_waits_for());
+  if (!context_.has_failed()) status.change_waits_for = describe(core::change_waits_for(core_));
   if (!context_.has_failed()) status.waits_for_copies = core_.election_waits_for_copies();
   std::tie(status.voters_reached, status.voters_needed) = context_.voters_in_reach();
   status.pending_proposals = requests_.callers().writes();
   status.pending_reads = requests_.callers().reads();
   status.since_leader_contact =
-      core_.is_leader() ? Duration{0} : awake_at - core_.last_leader_contact();
+      core_.is_leader() ? Duration{0} : awake_at - core_.leader_contact().last_heard();
   status.receiving_bytes = snapshots_.receiver().bytes_received();
   status.receiving_bytes_total = snapshots_.receiver().bytes_total();
   status.snapshot_failure = snapshots_.failure();
@@ -119,11 +119,11 @@ void Replica::add_replication(Status& status, Instant now) const {
     const core::Progress& peer = found->second;
     Replication& view = member.replication.emplace();
     view.match = peer.match;
-    view.since_contact = now - peer.last_heard;
-    view.is_overdue = peer.is_silent(now, context_.options.timing.election_timeout);
-    view.round_trip = peer.round_trip;
+    view.since_contact = now - peer.contact.last_heard();
+    view.is_overdue = peer.contact.is_silent(now, context_.options.timing.election_timeout);
+    view.round_trip = peer.contact.round_trip();
     view.receiving_snapshot = peer.state == core::Progress::State::snapshot;
-    view.snapshot_failed = peer.snapshot_failures > 0;
+    view.snapshot_failed = peer.snapshot.failures() > 0;
     if (const auto transfer = transfers.find(member.id); transfer != transfers.end()) {
       view.snapshot_bytes_sent = transfer->second.bytes_sent;
       view.snapshot_bytes_total = transfer->second.bytes_total;
@@ -150,8 +150,8 @@ void Replica::add_health(Status& status, Instant now) const {
   add_if_known(all, core_.id(), core_.health(), status.shortage.has_value());
   if (const core::Leader* leader = core_.leader_state()) {
     for (const auto& [id, peer] : leader->peers) {
-      if (!peer.is_lost && !is_gone(peer, context_.options.timing, now))
-        add_if_known(all, id, peer.health, peer.is_full);
+      if (!peer.contact.is_lost() && !is_gone(peer, context_.options.timing, now))
+        add_if_known(all, id, peer.report.health, peer.report.is_full);
     }
   } else {
     for (const NodeId peer : context_.connected) {

@@ -29,6 +29,20 @@ raft_test(core_operations_test QUICK SOURCES
 raft_test(core_functions_test QUICK SOURCES
   log_test.cpp
   membership_change_test.cpp
+  policy/availability_test.cpp
+  policy/campaign_test.cpp
+  policy/change_checks_test.cpp
+  policy/contact_test.cpp
+  policy/copies_test.cpp
+  policy/health_test.cpp
+  policy/log_clock_test.cpp
+  policy/own_membership_test.cpp
+  policy/pace_test.cpp
+  policy/promotion_test.cpp
+  policy/snapshot_attempts_test.cpp
+  policy/spares_test.cpp
+  policy/succession_test.cpp
+  policy/trust_test.cpp
   quorum_twin.cpp
   USES core_model)
 

@@ -134,7 +134,7 @@ bool Cluster::run_until(const std::function<bool()>& condition, Duration limit) 
 // --- inputs ---
 
 void Cluster::campaign(NodeId id) {
-  now_ = std::max(now_, live(id).core->election_deadline());
+  now_ = std::max(now_, live(id).core->election_timer().deadline());
   tick(live(id));
 }
 
@@ -559,8 +559,9 @@ SnapshotMeta Cluster::take_snapshot(NodeId id) {
 void Cluster::compact(NodeId id, std::optional<Index> upto) {
   Node& compacted = live(id);
   take_snapshot(id);
-  const Index end = std::min({upto.value_or(Index{compacted.applied.size()}),
-                              compacted.core->applied_index(), compacted.core->compaction_limit()});
+  const Index end =
+      std::min({upto.value_or(Index{compacted.applied.size()}), compacted.core->applied_index(),
+                core::compaction_limit(*compacted.core)});
   if (end <= compacted.disk.base().last.index) return;
   const core::Log& log = compacted.core->log();
   const SnapshotMeta base{{log.term_at(end).value(), end},

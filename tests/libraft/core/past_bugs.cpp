@@ -219,7 +219,8 @@ TEST_CASE("past bug 14: a snapshot is installed while the machine is busy with o
     cluster.hold_machine(n3);
     propose_many(cluster, n1, taken);
     cluster.run_for(100ms);
-    REQUIRE(cluster.core(n3).handed_out() == index(1 + static_cast<std::uint64_t>(taken)));
+    REQUIRE(cluster.core(n3).apply_queue().handed_out() ==
+            index(1 + static_cast<std::uint64_t>(taken)));
     cluster.isolate(n3);
     propose_many(cluster, n1, 10);
     cluster.run_for(100ms);

@@ -42,7 +42,9 @@ struct Dated : Cluster {
     elect(nodes.front());
   }
   /// How far the leader's clock is ahead of true time.
-  Duration ahead() const { return core(leader()).log_time(now()).since_founding - (now() - begun); }
+  Duration ahead() const {
+    return core::log_time(core(leader()), now()).since_founding - (now() - begun);
+  }
   bool is_on_time() const { return ahead() <= 0s && ahead() >= -core::date_tolerance; }
 
   Instant begun;
@@ -217,7 +219,7 @@ TEST_CASE("dates add at most a year", "[core][clock]") {
   cluster.set_dates(today + 10 * year);
   cluster.resume({n1});
   CHECK(cluster.core(n1).log().last_time().since_founding == last.since_founding + year);
-  CHECK(cluster.core(n1).leader_state()->added_by_dates == year);
+  CHECK(cluster.core(n1).leader_state()->clock.added_by_dates() == year);
 }
 
 // Catches an estimate of an earlier term. It would make up for an hour that was lost before a lock

@@ -170,7 +170,7 @@ TEST_CASE("EL-09 timeouts are drawn afresh from T to 2T and rarely coincide", "[
   Duration last{0};
   for (int draw = 0; draw < 1'000; ++draw) {
     cluster.campaign(n1);
-    const Duration wait = cluster.core(n1).election_deadline() - cluster.now();
+    const Duration wait = cluster.core(n1).election_timer().deadline() - cluster.now();
     CHECK(wait >= 500ms);
     CHECK(wait < 1000ms);
     if (wait < 600ms) ++early;

@@ -141,8 +141,8 @@ TEST_CASE("FC-06 a slow machine is handed entries up to a limit of bytes", "[FC-
     cluster.hold_machine(n1);
     propose_many(cluster, n1, 50);
     REQUIRE(cluster.run_until([&] { return cluster.core(n1).commit() == index(51); }));
-    CHECK(distance(cluster.applied(n1), cluster.core(n1).handed_out()) <= 8);
-    CHECK(cluster.core(n1).handed_out() > index(1));
+    CHECK(distance(cluster.applied(n1), cluster.core(n1).apply_queue().handed_out()) <= 8);
+    CHECK(cluster.core(n1).apply_queue().handed_out() > index(1));
     cluster.release_machine(n1);
     CHECK(cluster.run_until([&] { return cluster.is_converged(); }));
   });

@@ -136,13 +136,13 @@ TEST_CASE("a learner that reaches no majority does not enlarge the majority", "[
   cluster.run_for(1s);
   REQUIRE_FALSE(cluster.noted(n1, NoteKind::learner_promoted));
   for (const NodeId id : {n1, n4}) {
-    CHECK(describe(cluster.core(id).change_waits_for()) ==
+    CHECK(describe(core::change_waits_for(cluster.core(id))) ==
           "node 4 stays a learner until it reaches a majority of the voters");
   }
   SECTION("until it does") { cluster.decline(n4, false); }
   SECTION("unless it is promoted on request") { REQUIRE(cluster.change(n1, promoting({n4}))); }
   CHECK(cluster.run_until([&] { return is_complete(cluster, "1 2 3 4"); }, 200ms));
-  CHECK(describe(cluster.core(n1).change_waits_for()).empty());
+  CHECK(describe(core::change_waits_for(cluster.core(n1))).empty());
 }
 
 // Would catch a promotion while the report says "restoring", and so cannot say more.
@@ -155,7 +155,7 @@ TEST_CASE("a learner that restores a snapshot does not enlarge the majority yet"
   cluster.hold_machine(n4);
   cluster.heal();
   cluster.run_for(1s);
-  REQUIRE(cluster.core(n4).is_restoring());
+  REQUIRE(cluster.core(n4).apply_queue().is_restoring());
   CHECK_FALSE(cluster.noted(n1, NoteKind::learner_promoted));
 }
 
@@ -230,11 +230,12 @@ TEST_CASE("a leader keeps its vote while all new voters decline", "[membership]"
   const std::string why =
       "node 1 keeps its vote until one of the new voters (2, 3) reaches a majority of both the old "
       "and the new voters";
-  for (const NodeId id : cluster.ids()) CHECK(describe(cluster.core(id).change_waits_for()) == why);
+  for (const NodeId id : cluster.ids())
+    CHECK(describe(core::change_waits_for(cluster.core(id))) == why);
   CHECK(cluster.change(n1, removing({n2})).error().detail.ends_with(why));
   cluster.decline(n3, false);
   CHECK(cluster.run_until([&] { return cluster.leader() == n3; }, 100ms));
-  CHECK(describe(cluster.core(n3).change_waits_for()).empty());
+  CHECK(describe(core::change_waits_for(cluster.core(n3))).empty());
 }
 
 // Would catch a leader that takes a restart or a healing for a mended link.

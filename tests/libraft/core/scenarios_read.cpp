@@ -387,7 +387,7 @@ TEST_CASE("RD-12 a promise holds although the leader's connection broke", "[RD-1
   Cluster cluster(with_leases());
   cluster.elect(n1);
   cluster.run_for(200ms);
-  const Instant promised = cluster.core(n2).promised_until();
+  const Instant promised = cluster.core(n2).election_timer().promised_until();
   cluster.isolate(n1);
   for (const NodeId id : {n2, n3}) cluster.lose_peer(id, n1);
   while (cluster.now() + 10ms < promised) {

@@ -527,12 +527,12 @@ TEST_CASE("SN-17 a peer is removed during its snapshot", "[SN-17][snapshot]") {
     cluster.settle();
     propose_many(cluster, n1, 5);
     REQUIRE(cluster.settle_until([&] { return has_replicated(cluster, n1, n3); }));
-    CHECK(cluster.core(n1).compaction_holders() == std::vector<NodeId>{n3});
+    CHECK(core::compaction_holders(cluster.core(n1)) == std::vector<NodeId>{n3});
     cluster.isolate(n3);
     cluster.run_for(5'100ms);
     CHECK(cluster.noted(n1, NoteKind::departing_released));
-    CHECK(cluster.core(n1).compaction_holders().empty());
-    CHECK(cluster.core(n1).compaction_limit() == cluster.applied(n1));
+    CHECK(core::compaction_holders(cluster.core(n1)).empty());
+    CHECK(core::compaction_limit(cluster.core(n1)) == cluster.applied(n1));
     cluster.finish_transfer(n3);
     cluster.heal();
     cluster.run_for(2s);
@@ -571,19 +571,20 @@ TEST_CASE("entries are kept for who needs a snapshot until it has caught up", "[
     const Index base = cluster.core(n1).log().base().last.index;
     propose_many(cluster, n1, 5);
     REQUIRE(cluster.settle_until([&] { return has_replicated(cluster, n1, n3); }));
-    CHECK(cluster.core(n1).compaction_limit() == base);
+    CHECK(core::compaction_limit(cluster.core(n1)) == base);
     begin_transfer(cluster);
     const Index sent = cluster.core(n1).applied_index();
     propose_many(cluster, n1, 5);
     REQUIRE(cluster.settle_until([&] { return has_replicated(cluster, n1, n3); }));
-    CHECK(cluster.core(n1).compaction_limit() == sent);
+    CHECK(core::compaction_limit(cluster.core(n1)) == sent);
     cluster.compact(n1);
     CHECK(cluster.core(n1).log().base().last.index == sent);
     cluster.finish_transfer(n3);
     while (progress(cluster, n1, n3).match < sent) cluster.deliver(n3, n1);
-    CHECK(cluster.core(n1).compaction_limit() == sent);  // It still lacks all that came behind it.
+    CHECK(core::compaction_limit(cluster.core(n1)) ==
+          sent);  // It still lacks all that came behind it.
     CHECK(cluster.settle_until(
-        [&] { return cluster.core(n1).compaction_limit() == cluster.applied(n1); }));
+        [&] { return core::compaction_limit(cluster.core(n1)) == cluster.applied(n1); }));
   });
 }
 
@@ -598,12 +599,13 @@ TEST_CASE("entries that the receiver of a snapshot has are not kept for it", "[s
     cluster.finish_transfer(n3);
     const auto has_part = [&] {
       const auto& peer = progress(cluster, n1, n3);
-      return peer.kept_behind && peer.match > cluster.core(n1).log().base().last.index.next();
+      return peer.snapshot.kept_behind() &&
+             peer.match > cluster.core(n1).log().base().last.index.next();
     };
     while (!has_part() && cluster.deliver_one()) {
     }
     if (!has_part()) return;  // It took all in one step.
-    CHECK(cluster.core(n1).compaction_limit() >= progress(cluster, n1, n3).match);
+    CHECK(core::compaction_limit(cluster.core(n1)) >= progress(cluster, n1, n3).match);
   });
 }
 
@@ -666,9 +668,9 @@ TEST_CASE("entries are kept for who is cut off during its snapshot, but not for 
     cluster.isolate(n3);
     cluster.run_for(2s);
     if (cluster.leader() != n1) return;  // Another leader begins anew.
-    CHECK(cluster.core(n1).compaction_holders() == std::vector<NodeId>{n3});
+    CHECK(core::compaction_holders(cluster.core(n1)) == std::vector<NodeId>{n3});
     cluster.run_for(9s);
-    if (cluster.leader() == n1) CHECK(cluster.core(n1).compaction_holders().empty());
+    if (cluster.leader() == n1) CHECK(core::compaction_holders(cluster.core(n1)).empty());
   });
 }
 

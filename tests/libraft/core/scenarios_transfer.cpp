@@ -175,7 +175,7 @@ TEST_CASE("TR-08 stickiness, pre-vote and lease promises do not stand in the way
       Cluster cluster(setup);
       cluster.elect(n1);
       cluster.run_for(200ms);
-      CHECK((cluster.core(n3).promised_until() > cluster.now()) == lease_reads);
+      CHECK((cluster.core(n3).election_timer().promised_until() > cluster.now()) == lease_reads);
       for (const auto& [from, to] : {std::pair(n1, n2), std::pair(n2, n3), std::pair(n3, n1)}) {
         REQUIRE(cluster.transfer(from, to));
         cluster.settle();

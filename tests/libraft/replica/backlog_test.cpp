@@ -332,7 +332,8 @@ TEST_CASE("a snapshot replaces the entries that wait for the next run", "[replic
   group.node(follower).driver.is_out_of_time = true;
   group.propose(1);
   group.run_for(200ms);
-  REQUIRE(group.replica(follower).core().handed_out() > group.replica(follower).status().applied);
+  REQUIRE(group.replica(follower).core().apply_queue().handed_out() >
+          group.replica(follower).status().applied);
   group.isolate(follower);
   for (std::uint64_t number = 2; number < 30; ++number) group.propose(number);
   group.run_for(1s);

@@ -276,7 +276,8 @@ TEST_CASE("the time in which a leader stood still is no round trip", "[replica]"
   leader.driver.time += seconds(60);
   group.heal();
   group.run_for(2 * GroupOptions{}.timing.heartbeat);
-  CHECK(leader.replica->core().leader_state()->peers.at(follower).round_trip < seconds(1));
+  CHECK(leader.replica->core().leader_state()->peers.at(follower).contact.round_trip() <
+        seconds(1));
 }
 
 TEST_CASE("a replica that runs out of memory in a turn fails and answers", "[replica]") {

@@ -163,7 +163,7 @@ TEST_CASE("a replica that begins empty ignores a removal from before it joined",
     CHECK_FALSE(node.core->removed());
   }
   node.append(entry_naming(4, {1, 2, 3}, 2));
-  CHECK(node.core->was_named());
+  CHECK(node.core->own_membership().was_named());
   CHECK_FALSE(node.log.recover().value().hard_state.erased);
   node.append(entry_naming(5, {1, 2}, 2));
   CHECK(node.core->removed());
@@ -194,11 +194,11 @@ TEST_CASE("an erased replica does not take its former removal for a new one",
        {entry_naming(1, {3}), entry_naming(2, {1, 2, 3}), entry_naming(3, {1, 2})}) {
     node.start();
     node.append(entry);
-    CHECK_FALSE(node.core->was_named());
+    CHECK_FALSE(node.core->own_membership().was_named());
     CHECK_FALSE(node.core->removed());
   }
   node.append(entry_naming(4, {1, 2, 3}));
-  CHECK(node.core->was_named());
+  CHECK(node.core->own_membership().was_named());
   CHECK_FALSE(node.log.recover().value().hard_state.erased);
   node.append(entry_naming(5, {1, 2}));
   CHECK(node.core->removed());

@@ -131,7 +131,7 @@ TEST_CASE("found 7: who is not named yet does not believe that its id is taken",
   CHECK_FALSE(node.replica->failure());
   node.replica->receive(taking_in(node.instance));
   node.replica->pump();
-  REQUIRE(node.replica->core().was_named());
+  REQUIRE(node.replica->core().own_membership().was_named());
   node.replica->refused(NodeId{1},
                         {Refusal::id_taken, {}, Index{1}, "a membership older than its own"});
   CHECK_FALSE(node.replica->failure());

@@ -590,7 +590,7 @@ TEST_CASE("a member looks for whoever is missing, beside a leader too", "[replic
   nothing_new.prev = EntryId{founded->hard_state.term, founded->last};
   core.receive({NodeId{2}, NodeId{1}, Term{2}, nothing_new}, nodes.one.driver.time);
   REQUIRE(core.leader() == NodeId{2});
-  REQUIRE(core.was_named());
+  REQUIRE(core.own_membership().was_named());
 
   nodes.one.asked.clear();
   nodes.one.beginning->tick(&core, {{NodeId{2}, {}}, {NodeId{3}, {}}});

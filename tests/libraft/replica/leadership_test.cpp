@@ -293,7 +293,7 @@ TEST_CASE("a sleeping replica stores its date after a step, and sleeps again", "
   node.driver.date_offset = std::chrono::years(70);
   for (const NodeId each : group.ids()) group.node(each).driver.lets_sleep = true;
   REQUIRE(group.run_until([&] { return node.replica->is_asleep(); }));
-  const DatedTime& stored = node.replica->core().durable_hard_state().dated;
+  const DatedTime& stored = node.replica->core().write_queue().durable().dated;
   const Duration before = stored.founding_date();
   node.driver.date_offset += std::chrono::hours(1);
   group.run_for(std::chrono::seconds(1));

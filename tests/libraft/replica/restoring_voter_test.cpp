@@ -30,7 +30,7 @@ struct Restoring {
     group.reconnect();
     HandNode& node = group.node(restoring);
     REQUIRE(group.run_until([&] {
-      if (node.replica->core().is_restoring()) return true;
+      if (node.replica->core().apply_queue().is_restoring()) return true;
       if (!node.worker.waiting.empty()) node.worker.run_one();
       return false;
     }));

@@ -260,7 +260,7 @@ TEST_CASE("answers do not pile up on a follower whose disk hangs", "[slow]") {
     REQUIRE(t.read(t.leader, ReadLevel::linearizable));
     t.group.run_for(10ms);
   }
-  CHECK(t.group.replica(t.follower).core().claims().size() == 1);
+  CHECK(t.group.replica(t.follower).core().write_queue().claims().size() == 1);
 }
 
 TEST_CASE("a new leader waits for its first answers while bytes arrive, but not for ever",
@@ -529,7 +529,7 @@ TEST_CASE("bytes of a long frame count as contact, as far as the sender's clock 
   HandNode& follower = t.group.node(t.follower);
   const bool is_held_up = GENERATE(true, false);  // Else other groups' messages pass.
   const Duration last_sent = leader.driver.time.time_since_epoch();
-  const Instant promised = follower.replica->core().promised_until();
+  const Instant promised = follower.replica->core().election_timer().promised_until();
   for (int ticks = 0; ticks < 300; ++ticks) {
     for (HandNode* node : {&leader, &follower}) {
       node->driver.time += 10ms;
@@ -547,7 +547,7 @@ TEST_CASE("bytes of a long frame count as contact, as far as the sender's clock 
   CHECK(leader.replica->core().is_leader() == is_held_up);
   CHECK(follower.replica->core().leader() == (is_held_up ? t.leader : NodeId{}));
   CHECK(follower.replica->core().term() == term);
-  CHECK(follower.replica->core().promised_until() == promised);
+  CHECK(follower.replica->core().election_timer().promised_until() == promised);
   if (!is_held_up) return;
   const core::Leader* const state = leader.replica->core().leader_state();
   CHECK((state != nullptr && !state->lease.runs_at(leader.driver.time)));

@@ -162,16 +162,16 @@ TEST_CASE("a transfer that holds too much of the log back is given up and tried 
   nodes.propose(10);
   nodes.group.run_for(milliseconds(300));
   // Little is held back, for which the transfer is let go on.
-  CHECK(nodes.peer().snapshot_failures == 0);
+  CHECK(nodes.peer().snapshot.failures() == 0);
   CHECK(nodes.core().log().base().last.index <= offered);
   nodes.propose(60);
-  REQUIRE(nodes.group.run_until([&] { return nodes.peer().snapshot_failures == 1; }, seconds(1)));
+  REQUIRE(nodes.group.run_until([&] { return nodes.peer().snapshot.failures() == 1; }, seconds(1)));
   REQUIRE(nodes.group.run_until([&] { return nodes.core().log().base().last.index > offered; },
                                 seconds(1)));
-  CHECK(nodes.core().compaction_limit() > offered);
+  CHECK(core::compaction_limit(nodes.core()) > offered);
   nodes.group.release_jobs();
   REQUIRE(nodes.group.run_until([&] { return nodes.is_caught_up(); }));
-  CHECK(nodes.peer().snapshot_failures == 0);
+  CHECK(nodes.peer().snapshot.failures() == 0);
   nodes.group.run_for(milliseconds(100));
   CHECK(nodes.status(nodes.leader).counters.snapshots_sent == 1);
 }
@@ -188,8 +188,8 @@ TEST_CASE("a follower without room declines, is asked less and less, and catches
   faults.set_free_bytes(1'000);
   nodes.group.heal();
   nodes.group.run_for(seconds(20));
-  CHECK(nodes.peer().snapshot_failures >= 4);
-  CHECK(nodes.peer().snapshot_failures <= 6);
+  CHECK(nodes.peer().snapshot.failures() >= 4);
+  CHECK(nodes.peer().snapshot.failures() <= 6);
   CHECK(nodes.group.leader() == nodes.leader);
   CHECK(*disk.files().list() == *files_before);
   CHECK_FALSE(nodes.group.replica(nodes.behind).failure());
@@ -396,7 +396,7 @@ TEST_CASE("a restore without space is repeated within 30 s", "[replica][snapshot
   nodes.stores[nodes.behind].set_full(true);
   nodes.group.heal();
   nodes.group.run_for(seconds(70));
-  REQUIRE(nodes.group.replica(nodes.behind).core().is_restoring());
+  REQUIRE(nodes.group.replica(nodes.behind).core().apply_queue().is_restoring());
   nodes.stores[nodes.behind].set_full(false);
   CHECK(nodes.catches_up_within(seconds(30)));
 }
@@ -489,7 +489,7 @@ TEST_CASE("an offer in the turn in which its snapshot is installed begins no tra
   node.replica->receive({nodes.leader, node.id, nodes.core().term(), again});
   node.worker.run_all();
   node.replica->pump();
-  REQUIRE(node.replica->core().is_restoring());
+  REQUIRE(node.replica->core().apply_queue().is_restoring());
   CHECK(nodes.status(node.id).receiving_bytes_total == 0);
   nodes.group.release_jobs();
   CHECK(nodes.group.run_until([&] { return nodes.is_caught_up(); }));

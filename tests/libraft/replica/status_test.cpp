@@ -157,7 +157,7 @@ TEST_CASE("a member added after the leader was suspended is not heard in advance
   leader.replica->tick();
   const auto& peers = leader.replica->core().leader_state()->peers;
   REQUIRE(peers.size() == 1);
-  CHECK(peers.begin()->second.last_heard <= leader.driver.now());
+  CHECK(peers.begin()->second.contact.last_heard() <= leader.driver.now());
 }
 
 // Would catch a follower that campaigns before it has read what came while it was suspended.

@@ -21,7 +21,7 @@ void NodeModel::watch() {
   node.seen = sim::look_at(*core_);
   node.in_force = core_->membership().membership;
   node.machine = core_->applied_index();
-  if (core_->leader()) node.leader_heard = core_->last_leader_contact();
+  if (core_->leader()) node.leader_heard = core_->leader_contact().last_heard();
   if (const core::Leader* leader = core_->leader_state()) {
     for (const auto& [peer_id, peer] : leader->peers) node.rounds[peer_id] = peer.acked_round;
   }

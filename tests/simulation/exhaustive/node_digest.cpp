@@ -105,14 +105,14 @@ void add_peer(Digest& digest, const core::Progress& peer, Instant now, const Tim
   digest.add(std::uint64_t{peer.inflight.bytes()});
   digest.add(std::uint64_t{peer.inflight.window()});
   digest.add(age(peer.inflight.oldest(), now, timing));
-  digest.add(age(peer.last_heard, now, timing));
-  digest.add(age(peer.last_sent, now, timing));
+  digest.add(age(peer.contact.last_heard(), now, timing));
+  digest.add(age(peer.contact.last_sent(), now, timing));
   digest.add(peer.commit_sent);
   digest.add(peer.acked_round.value);
   digest.add(peer.departing.has_value());
   if (peer.departing) {
     digest.add(peer.departing->membership);
-    digest.add(peer.commit_known >= peer.departing->membership);
+    digest.add(peer.report.commit >= peer.departing->membership);
     digest.add(peer.departing->deadline - now);
   }
 }
@@ -139,7 +139,7 @@ void add_leader(Digest& digest, const core::Leader& leader, Instant now, const T
   digest.add(std::uint64_t{leader.uncommitted.size()});
   for (const auto& [index, size] : leader.uncommitted) digest.add(index);
   digest.add(std::uint64_t{leader.uncommitted_bytes});
-  digest.add(leader.time_at_start.since_founding + (now - leader.clock_at_start));
+  digest.add(leader.clock.time_at_start().since_founding + (now - leader.clock.started()));
 }
 
 }  // namespace
@@ -150,16 +150,16 @@ Bytes NodeModel::digest() const {
   const core::Core& core = *core_;
   digest.add(options_.id);
   digest.add(core.hard_state());
-  digest.add(core.durable_hard_state());
+  digest.add(core.write_queue().durable());
   digest.add(std::uint64_t{static_cast<std::uint8_t>(core.role())});
   digest.add(core.leader());
-  digest.add(core.has_lost_leader());
-  digest.add(core.was_named());
+  digest.add(core.leader_contact().is_lost());
+  digest.add(core.own_membership().was_named());
   digest.add(core.removed());
   digest.add(has_recent_contact());
-  digest.add(std::max(core.promised_until() - now_, Duration{0}));
+  digest.add(std::max(core.election_timer().promised_until() - now_, Duration{0}));
   digest.add(core.applied_index());
-  digest.add(core.handed_out());
+  digest.add(core.apply_queue().handed_out());
   add_log(digest, core.log());
   if (const core::Leader* leader = core.leader_state()) {
     add_leader(digest, *leader, now_, options_.timing);
@@ -213,8 +213,8 @@ Bytes NodeModel::digest() const {
     digest.add(batch.work.hard_state);
     digest.add(batch.work.entries);
   }
-  digest.add(std::uint64_t{core.claims().size()});
-  for (const Message& message : core.claims()) digest.add(message);
+  digest.add(std::uint64_t{core.write_queue().claims().size()});
+  for (const Message& message : core.write_queue().claims()) digest.add(message);
 
   digest.add(std::uint64_t{erased_logs_.size()});
   for (const std::vector<EntryPtr>& log : erased_logs_) digest.add(log);
@@ -248,7 +248,7 @@ void NodeModel::follow(const core::Note& note) {
       const core::Log& log = core_->log();
       const Membership& membership = *log.membership_at(note.index).membership;
       if (membership.names(id(), options_.instance) || membership.is_joint()) break;
-      if (core_->was_named() && log.names(id(), options_.instance, note.index))
+      if (core_->own_membership().was_named() && log.names(id(), options_.instance, note.index))
         mirror_.removed_by = note.index;
       break;
     }
@@ -286,7 +286,8 @@ void NodeModel::follow_peers() {
     mirror_.inflight.clear();
     return;
   }
-  mirror_.clocks[core_->term()] = leader->clock_at_start - leader->time_at_start.since_founding;
+  mirror_.clocks[core_->term()] =
+      leader->clock.started() - leader->clock.time_at_start().since_founding;
   for (const auto& [peer_id, peer] : leader->peers) {
     mirror_.last_session = std::max(mirror_.last_session, peer.session.value);
     auto& ends = mirror_.inflight[peer_id];

@@ -65,7 +65,8 @@ void NodeModel::start(Reaction& reaction) {
   mirror_.handed_out = core_->hard_state();
   const core::Log& log = core_->log();
   const LoggedMembership& committed = log.membership_at(core_->commit());
-  if (core_->was_named() && !committed.membership->names(id(), options_.instance)) {
+  if (core_->own_membership().was_named() &&
+      !committed.membership->names(id(), options_.instance)) {
     mirror_.removed_by = committed.index;
   }
   watch();
@@ -297,7 +298,7 @@ EntryPtr NodeModel::entry(Index index) const {
 }
 
 bool NodeModel::has_recent_contact() const {
-  return now_ - core_->last_leader_contact() < options_.timing.election_timeout;
+  return now_ - core_->leader_contact().last_heard() < options_.timing.election_timeout;
 }
 
 bool NodeModel::hears_leader() const {
@@ -306,7 +307,7 @@ bool NodeModel::hears_leader() const {
 }
 
 bool NodeModel::ignores_leader(NodeId stranger) const {
-  return !core_->is_leader() && !core_->knows(stranger) && stranger != core_->leader() &&
+  return !core_->is_leader() && !core::knows(*core_, stranger) && stranger != core_->leader() &&
          has_recent_contact();
 }
 

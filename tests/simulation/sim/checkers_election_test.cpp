@@ -39,7 +39,7 @@ struct Alone {
 
   /// A group of one needs only its own disk.
   void lead() {
-    core->tick(core->election_deadline());
+    core->tick(core->election_timer().deadline());
     const core::Ready ready = core->take_ready(core->now());
     disk.synced(*ready.persist);
     core->persisted(ready.persist->number, core->now());

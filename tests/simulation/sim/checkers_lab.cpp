@@ -140,7 +140,7 @@ void Lab::tick(std::uint64_t node) {
 }
 
 void Lab::elect(std::uint64_t node) {
-  now_ = std::max(now_, core(node).election_deadline());
+  now_ = std::max(now_, core(node).election_timer().deadline());
   tick(node);
   deliver_all();
 }
@@ -208,7 +208,7 @@ WatchedNode Lab::watch(std::uint64_t node, Ghost& ghost) {
 
 void Lab::usurp(std::uint64_t node) {
   core::Core& core = *bench(node).core;
-  now_ = std::max(now_, core.election_deadline());
+  now_ = std::max(now_, core.election_timer().deadline());
   core.tick(now_);
   const core::Ready ready = core.take_ready(now_);
   write(node, *ready.persist);

@@ -11,28 +11,33 @@ from sizes import measure
 # Each limit is the size of the product's largest. Split what exceeds it, or raise the limit and
 # give the reason in the commit. Lower it when the largest shrinks.
 FIELDS_MAX = 40  # A class or struct has at most this many non-static data members.
+METHODS_MAX = 139  # A class or struct has at most this many methods, with its constructors.
 LINES_MAX = 113  # A function has at most this many lines, from signature to last brace.
-FILES_MAX = 50  # A folder has at most this many files, without those of its subfolders.
+FILES_MAX = 44  # A folder has at most this many files, without those of its subfolders.
 
 PRODUCT = ("libraft", "kvserver", "tests/simulation/raft-sim")
 
 Sizes = list[tuple[int, str]]  # Each size has a sentence that says what has that size.
 
 
-def sizes_below(root: Path) -> tuple[Sizes, Sizes, Sizes]:
-    """Returns the sizes of the product's classes, functions and folders."""
+def sizes_below(root: Path) -> tuple[Sizes, Sizes, Sizes, Sizes]:
+    """Returns the product's sizes: fields and methods of classes, functions, and folders."""
     files = [file for file in project_files(root) if any(map(file.is_relative_to, PRODUCT))]
-    classes: Sizes = []
+    fields: Sizes = []
+    methods: Sizes = []
     functions: Sizes = []
     for file in files:
         if file.suffix in (".cpp", ".hpp"):
             found = measure((root / file).read_text())
-            classes += [(one.fields, f"{file}:{one.line}: {one.name} has {one.fields} fields and "
-                         f"{one.methods} methods") for one in found.classes]
+            for kind in found.classes:
+                where = f"{file}:{kind.line}: {kind.name}"
+                fields.append((kind.fields, f"{where} has {kind.fields} fields"))
+                methods.append((kind.methods, f"{where} has {kind.methods} methods"))
             functions += [(one.lines, f"{file}:{one.line}: {one.name} has {one.lines} lines")
                           for one in found.functions]
-    folders = Counter(file.parent for file in files)
-    return classes, functions, [(n, f"{folder} has {n} files") for folder, n in folders.items()]
+    counts = Counter(file.parent for file in files)
+    folders = [(n, f"{folder} has {n} files") for folder, n in counts.items()]
+    return fields, methods, functions, folders
 
 
 def main() -> int:
@@ -40,7 +45,8 @@ def main() -> int:
     parser.add_argument("--largest", type=int, nargs="?", const=5, metavar="N",
                         help="prints the N largest of each kind instead; N is 5 by default")
     largest = parser.parse_args().largest
-    limits = {"FIELDS_MAX": FIELDS_MAX, "LINES_MAX": LINES_MAX, "FILES_MAX": FILES_MAX}
+    limits = {"FIELDS_MAX": FIELDS_MAX, "METHODS_MAX": METHODS_MAX, "LINES_MAX": LINES_MAX,
+              "FILES_MAX": FILES_MAX}
     status = 0
     for (name, limit), sizes in zip(limits.items(), sizes_below(ROOT)):
         if not sizes:

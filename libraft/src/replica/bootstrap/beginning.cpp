@@ -218,7 +218,9 @@ void Beginning::adopt_cluster(ClusterId cluster) {
 /// again. The entry that says so must be on disk, or a power cut could leave a node that is neither
 /// a member nor joining.
 void Beginning::finish_joining_if_decided(const core::Core& core) {
-  if (!is_outside() || start_.is_writing() || (!core.was_named() && !core.removed())) return;
+  if (!is_outside() || start_.is_writing() ||
+      (!core.own_membership().was_named() && !core.removed()))
+    return;
   const auto identity = ports_.identity.identity();
   const LoggedMembership& current = core.membership();
   if (current.index > std::min(core.commit(), core.log().stable())) return;

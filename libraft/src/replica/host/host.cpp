@@ -65,7 +65,8 @@ Standing standing_of(const Replica& replica) {
 /// committed.
 bool is_departing(const core::Core& core) {
   const Member* own = core.membership().membership->find(core.id());
-  return core.was_named() && core.leader() && (own == nullptr || own->role == Role::leaving);
+  return core.own_membership().was_named() && core.leader() &&
+         (own == nullptr || own->role == Role::leaving);
 }
 
 }  // namespace
@@ -266,7 +267,7 @@ bool Host::is_needed_beside(GroupId group, NodeId peer) const {
   return std::any_of(groups_.begin(), groups_.end(), [&](const auto& item) {
     const Replica* other = item.second->replica();
     return item.first != group && other != nullptr && !other->failure() &&
-           other->core().knows(peer);
+           core::knows(other->core(), peer);
   });
 }
 

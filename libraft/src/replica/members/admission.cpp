@@ -40,7 +40,7 @@ Result<void> admit(const StartContext& start, const Hello& by, const Replica* re
   }
   if (replica == nullptr) return {};
   const core::Core& core = replica->core();
-  if (!core.was_named() || is_member(core, by.node, by.instance)) return {};
+  if (!core.own_membership().was_named() || is_member(core, by.node, by.instance)) return {};
   // The requester has a member's node id but another instance id. It may have lost its data and
   // bootstrapped the group again. Refuse the request, because this replica may hold the only copy
   // of the original group's data.

@@ -103,7 +103,7 @@ void Upkeep::set_priority(std::uint32_t priority) {
   versions_.set_priority(priority);
   core_.set_campaign_delay(campaign_delay(priority, context_.options.timing));
   for (const NodeId peer : context_.connected) {
-    if (core_.knows(peer)) send_versions(peer);
+    if (core::knows(core_, peer)) send_versions(peer);
   }
   context_.wake();
 }

@@ -83,7 +83,8 @@ void Comparisons::handle(StandingEvent event) {
 /// replaced.
 void Comparisons::transfer_begun(NodeId source) {
   source_ = source;
-  if (losers_.contains(source) && !core_.lacks_machine()) handle(StandingEvent::split);
+  if (losers_.contains(source) && !core_.apply_queue().lacks_machine())
+    handle(StandingEvent::split);
   handle(StandingEvent::transfer_begun);
 }
 
@@ -92,7 +93,7 @@ void Comparisons::seek_confirmation() {
 }
 
 void Comparisons::maintain(Instant now) {
-  if (!confirmation_.is_due(now) || core_.is_restoring()) return;
+  if (!confirmation_.is_due(now) || core_.apply_queue().is_restoring()) return;
   if (!has(core_.membership().membership->version, Feature::comparisons)) return;
   const Index after = std::min(confirmation_.after.value_or(Index{}), core_.log().last_index());
   confirmation_.after = after;
@@ -148,7 +149,8 @@ void Comparisons::received(const CompareRequest& request) {
 std::int64_t Comparisons::period_at(Instant now) const {
   const core::Leader& leader = *core_.leader_state();
   const Duration every = integrity_.compare_every;
-  const Duration time = leader.time_at_start.since_founding + (now - leader.clock_at_start);
+  const Duration time =
+      leader.clock.time_at_start().since_founding + (now - leader.clock.started());
   return every > Duration{0} ? time / every : 0;
 }
 
@@ -162,7 +164,7 @@ bool Comparisons::is_idle(Instant now) const {
 // needed for healing, so it begins even while the disks are short of space.
 void Comparisons::lead(Instant now) {
   const core::Leader& leader = *core_.leader_state();
-  if (led_.term != core_.term()) led_ = {core_.term(), period_at(leader.clock_at_start)};
+  if (led_.term != core_.term()) led_ = {core_.term(), period_at(leader.clock.started())};
   if (wanted_ && !wanted_->trusted && wanted_->after < led_.appended) wanted_.reset();
   const std::int64_t period = period_at(now);
   if (!wanted_ && (period == led_.period || !core_.has_space())) return;
@@ -268,9 +270,9 @@ void Comparisons::received(NodeId from, const DigestRequest& request) {
   } else if (round_ && round_->index == request.index &&
              !round_->collected.digests.contains(core_.id())) {
     answer(State::hashing, round_->own.bytes());
-  } else if (core_.lacks_machine()) {
+  } else if (core_.apply_queue().lacks_machine()) {
     answer(State::healing, 0);
-  } else if (request.index <= core_.applied_index() || core_.is_restoring()) {
+  } else if (request.index <= core_.applied_index() || core_.apply_queue().is_restoring()) {
     answer(State::absent, 0);
   } else if (is_stuck || context_.unfit_snapshot) {
     answer(State::absent, 1);
@@ -319,7 +321,7 @@ void Comparisons::draw_conclusions(const Round& round, StateComparison& result, 
   const CollectedDigests& collected = round.collected;
   const std::optional<std::uint64_t> settled = settled_digest(collected, *round.members);
   const bool is_trust_accepted = collected.trusted && collected.trusted_digest(*round.members);
-  const bool is_kept = !is_receiving && !core_.is_restoring();
+  const bool is_kept = !is_receiving && !core_.apply_queue().is_restoring();
   const bool is_right = settled && settled == collected.digest_of(core_.id());
   if (is_right) note_losers(collected, result);
   if (settled && !is_right) losers_.clear();

@@ -8,7 +8,7 @@ namespace raft::replica {
 void Healer::begin() { search_ = {core_.log().last_index()}; }
 
 std::optional<SnapshotInfo> Healer::tick(Instant now) {
-  if (!core_.lacks_machine()) return std::nullopt;
+  if (!core_.apply_queue().lacks_machine()) return std::nullopt;
   if (!search_.file) {
     if (now >= search_.ask_at) ask(now);
     return std::nullopt;
@@ -36,7 +36,7 @@ void Healer::ask(Instant now) {
     search_.heard = search_.asked_since = now;
   }
   if (!search_.source) return;
-  const HealRequest request{core_.handed_out(),
+  const HealRequest request{core_.apply_queue().handed_out(),
                             std::min(search_.last_at_damage, core_.log().last_index())};
   context_.send(search_.source, request);
 }
@@ -48,8 +48,8 @@ bool Healer::received(NodeId from, const HealReply& reply, Instant now) {
     pass_over(reply.refusal, now);
     return false;
   }
-  if (reply.snapshot && reply.snapshot->meta.last.index >= core_.handed_out())
-    return core_.lacks_machine();
+  if (reply.snapshot && reply.snapshot->meta.last.index >= core_.apply_queue().handed_out())
+    return core_.apply_queue().lacks_machine();
   // After a timeout, ask the next member, because a lagging member may never produce the snapshot.
   // If the member was merely slow, its work is not wasted: it remembers the request, and does not
   // start over when asked again.
@@ -64,7 +64,7 @@ bool Healer::received(NodeId from, const HealReply& reply, Instant now) {
 
 void Healer::transfer_ended(const SnapshotInfo& file, const Result<void>& result, Instant now) {
   if (!result) return pass_over(result.error().detail, now);
-  if (file.meta.last.index >= core_.handed_out()) search_.file = file;
+  if (file.meta.last.index >= core_.apply_queue().handed_out()) search_.file = file;
 }
 
 void Healer::pass_over(const std::string& why, Instant now) {

@@ -167,7 +167,7 @@ void Repair::tick(Instant now) {
   answer_trust_requests();
   // A `finding` means that the digest comparison found a problem with this replica's state. Report
   // it, unless a snapshot restore is about to replace that state anyway.
-  if (finding && !core_.is_restoring()) {
+  if (finding && !core_.apply_queue().is_restoring()) {
     context_.machine.handle(lifecycle::TroubleFound{finding->why, finding->differs});
   }
   if (comparisons_.ended() != ended && !context_.has_failed()) {
@@ -244,7 +244,7 @@ void Repair::received(NodeId from, const HealRequest& request) {
 /// the request is refused, and the peer asks another member.
 std::optional<HealReply> Repair::help_to_heal(NodeId peer, const HealRequest& request) {
   const auto refuse = [](const char* why) { return HealReply{why, std::nullopt}; };
-  if (core_.is_restoring()) return refuse("its own state is being replaced");
+  if (core_.apply_queue().is_restoring()) return refuse("its own state is being replaced");
   if (context_.shortage()) return refuse("it waits for disk space");
   const Health health = core_.health();
   const Duration stuck = 2 * context_.options.timing.election_timeout;

@@ -48,7 +48,7 @@ void Deadlines::warn_of_unreachable_version() {
 }
 
 bool Deadlines::is_due(LogTime deadline, Instant now) const {
-  return core_.is_leader() && deadline <= core_.log_time(now);
+  return core_.is_leader() && deadline <= core::log_time(core_, now);
 }
 
 /// One entry is under way at a time, and a deadline that stays where it was gets one a tick.

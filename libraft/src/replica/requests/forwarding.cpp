@@ -104,7 +104,7 @@ void Requests::ask_leader() {
   }
   if (readers.empty()) return;
   // The leader counts this question as a confirmation of its term. So it goes only to the leader of
-  // the present term, and no read joins it later: see Core::confirms_read().
+  // the present term, and no read joins it later: see core_reads.cpp.
   question.id = {context_.self.boot, ++last_question_};
   context_.send(leader, question);
   for (const Ticket ticket : readers) wait_for_answer(ticket, leader);

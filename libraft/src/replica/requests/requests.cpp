@@ -18,7 +18,7 @@ constexpr Ticket newest_ticket = std::numeric_limits<Ticket>::max();
 /// a member, failures that concern only the operator become `stopped`: its callers use another
 /// node.
 Error refusal_after(const Error& failure, const core::Core& core) {
-  if (!core.was_named() && !may_retry(failure.code)) return failure;
+  if (!core.own_membership().was_named() && !may_retry(failure.code)) return failure;
   switch (failure.code) {
     case Errc::removed:
     case Errc::corrupt:
@@ -36,7 +36,7 @@ Error refusal_after(const Error& failure, const core::Core& core) {
 Error overdue(const Caller& caller, const core::Core& core, Error usual) {
   const bool has_begun =
       std::holds_alternative<Change>(caller.request) && caller.event.what != Awaited::leader;
-  const core::ChangeWait wait = has_begun ? core.change_waits_for() : core::ChangeWait{};
+  const core::ChangeWait wait = has_begun ? core::change_waits_for(core) : core::ChangeWait{};
   return wait.leader ? Error{Errc::timed_out, describe(wait)} : std::move(usual);
 }
 
@@ -179,7 +179,7 @@ std::optional<Error> Requests::reason_to_refuse(const Caller& caller, bool begin
   if (proposal != nullptr) return reason_to_refuse(proposal->command, begins);
   const MembershipChange& change = std::get<Change>(request).what;
   if (change.expected_index && !caller.from && has_open_change_before(newest_ticket)) {
-    return change_under_way(core_.change_waits_for());
+    return change_under_way(core::change_waits_for(core_));
   }
   const Result<void> checked = core::check_size(change);
   return checked ? std::nullopt : std::optional(checked.error());
@@ -249,8 +249,8 @@ std::optional<Error> Requests::overload(Instant deadline) {
   if (context_.machine.state().shortage() != nullptr) return std::nullopt;
   const Instant now = sleep_.last_look();
   // The core does not count the time of a read or a capture.
-  const Instant held_since =
-      std::min(core_.applying_since().value_or(now), context_.machine.job_begun().value_or(now));
+  const Instant held_since = std::min(core_.apply_queue().applying_since().value_or(now),
+                                      context_.machine.job_begun().value_or(now));
   const std::uint64_t backlog = distance(context_.applied, core_.log().last_index());
   if (!overload_.is_too_late(backlog, now - held_since, deadline - now, now)) return std::nullopt;
   // The core notices a hung machine only by an entry that waits for it. If the hang began in a
@@ -507,7 +507,7 @@ Error Requests::no_leader(const Request& request) const {
   const auto* change = std::get_if<Change>(&request);
   if (change != nullptr && change->objection) return *change->objection;
   if (context_.told_leader && change != nullptr && !core_.change_is_possible())
-    return change_under_way(core_.change_waits_for());
+    return change_under_way(core::change_waits_for(core_));
   if (context_.told_leader)
     return {Errc::no_leader, "node " + to_string(context_.told_leader) + " takes no requests"};
   const auto [reached, needed] = context_.voters_in_reach();

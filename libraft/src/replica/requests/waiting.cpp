@@ -25,7 +25,8 @@ void Requests::tell_waiting() {
 
   // Do not report memberships from before this replica was added. If they list this node's id, they
   // refer to a replica that was since erased, or to an earlier node with the same id.
-  if (const auto named = core_.named_by(); named && context_.applied_membership.index >= *named) {
+  if (const auto named = core_.own_membership().named_by();
+      named && context_.applied_membership.index >= *named) {
     tell({Awaited::membership, context_.applied_membership.index.value}, {});
   }
   // Leadership is reported only once all entries of earlier terms are applied.

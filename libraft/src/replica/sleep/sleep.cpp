@@ -44,9 +44,9 @@ bool Sleep::may_peers_sleep(Instant now) const {
     }
     // The leader stays awake for a peer whose reply is overdue. A sleeping leader would drop the
     // reply, and would still count the peer as silent after waking.
-    if (now - peer.last_heard >= 2 * context_.options.timing.heartbeat) return false;
+    if (now - peer.contact.last_heard() >= 2 * context_.options.timing.heartbeat) return false;
     const std::optional<LastHeartbeat> heard = context_.last_heartbeat(id);
-    if (!heard || heard->is_silent || peer.commit_known < core_.commit()) return false;
+    if (!heard || heard->is_silent || peer.report.commit < core_.commit()) return false;
     if (!versions_.priority_of(id)) return false;  // The peer's election priority is unknown.
     if (member->promote && member->role == Role::learner) return false;
   }
@@ -74,7 +74,8 @@ bool Sleep::has_outdated_health(Instant now) const {
     return core::is_much_slower(health.sync_time + health.apply_delay, {}, timing.election_timeout);
   };
   return is_slow(core_.health()) || std::ranges::any_of(leader->peers, [&](const auto& item) {
-           return !is_gone(item.second, timing, *asleep_since_) && is_slow(item.second.health);
+           return !is_gone(item.second, timing, *asleep_since_) &&
+                  is_slow(item.second.report.health);
          });
 }
 
@@ -107,7 +108,8 @@ void Sleep::sleep_if_idle() {
   //
   // `work` detects activity: it changes when the log grows or a peer applies an entry.
   std::uint64_t work = core_.log().last_index().value;
-  for (const auto& [id, peer] : core_.leader_state()->peers) work += peer.health.applied.value;
+  for (const auto& [id, peer] : core_.leader_state()->peers)
+    work += peer.report.health.applied.value;
   if (std::exchange(work_when_busy_, work) != work) busy_at_ = now;
   if (now - busy_at_ < 2 * context_.options.timing.election_timeout ||
       !context_.ports.driver.shares_heartbeats())

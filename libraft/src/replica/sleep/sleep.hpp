@@ -72,7 +72,7 @@ class Sleep {
 
 /// Whether a leader has not heard from the peer for an election timeout.
 inline bool is_gone(const core::Progress& peer, const Timing& timing, Instant now) {
-  return now - peer.last_heard >= timing.election_timeout;
+  return now - peer.contact.last_heard() >= timing.election_timeout;
 }
 
 }  // namespace raft::replica

@@ -88,7 +88,7 @@ void Compaction::shorten_log(Index upto, bool is_disk_short, Instant now) {
   const std::uint64_t trailing = retention_.trailing_entries;
   Index base{upto.value > trailing ? upto.value - trailing : 0};
   base = std::min(upto, std::max(base, sizes_.reaching_back(retention_.snapshot_log_bytes)));
-  const Index limit = core_.compaction_limit();
+  const Index limit = core::compaction_limit(core_);
   if (limit < base) {
     // A peer that is receiving a snapshot also needs the entries after it, which holds back
     // compaction. Treat such transfers as failed if those entries exceed `hold_bytes_max`, or if
@@ -96,7 +96,7 @@ void Compaction::shorten_log(Index upto, bool is_disk_short, Instant now) {
     const std::uint64_t hold_bytes_max =
         std::max<std::uint64_t>(retention_.log_hold_bytes_max, snapshots_.newest_bytes());
     if (sizes_.bytes_since(limit) > hold_bytes_max || is_disk_short) {
-      for (NodeId holder : core_.compaction_holders()) {
+      for (NodeId holder : core::compaction_holders(core_)) {
         RAFT_LOG(context_.ports.log, warning,
                  "node " + to_string(holder) +
                      " catches up too slowly behind its snapshot: the log grew too long for it");
@@ -147,12 +147,13 @@ void Compaction::make_room(Index kept, Instant now) {
 void Compaction::drop_tail(Index upto, Instant now) {
   constexpr int absence_max = 600;  // In election timeouts.
   const Instant gone_before = now - absence_max * context_.options.timing.election_timeout;
-  upto = std::min(upto, core_.compaction_limit());
+  upto = std::min(upto, core::compaction_limit(core_));
   if (const core::Leader* const leader = core_.leader_state()) {
     for (const auto& [id, peer] : leader->peers) {
       const bool needs_snapshot =
-          peer.state == core::Progress::State::snapshot || peer.snapshot_failures > 0;
-      if (!needs_snapshot && peer.last_heard > gone_before) upto = std::min(upto, peer.match);
+          peer.state == core::Progress::State::snapshot || peer.snapshot.failures() > 0;
+      if (!needs_snapshot && peer.contact.last_heard() > gone_before)
+        upto = std::min(upto, peer.match);
     }
   } else if (member_away_since_ && *member_away_since_ > gone_before) {
     return;

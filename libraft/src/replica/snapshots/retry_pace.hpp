@@ -34,16 +34,17 @@ class RetryPace {
     if (std::exchange(era_, era) != era) attempts_.clear();
     Attempts& attempts = attempts_[id];
     if (attempts.match != peer.match) attempts = {peer.match};
-    const bool has_got_space = std::exchange(attempts.was_full, peer.is_full) && !peer.is_full;
+    const bool has_got_space =
+        std::exchange(attempts.was_full, peer.report.is_full) && !peer.report.is_full;
     // Skip the backoff if the leader now has much more free disk space, because the earlier
     // snapshots may have failed for lack of it.
     const bool has_more_room = free_bytes - free_bytes / 8 > attempts.most_free_bytes;
-    const bool is_newly_needed = peer.is_needed && !attempts.was_needed;
+    const bool is_newly_needed = peer.snapshot.is_needed() && !attempts.was_needed;
     const bool is_due = attempts.count == 0 || now >= written_at_ + pause(attempts) ||
                         is_last_chance(attempts, peer, now);
     if (!is_due && !has_got_space && !has_more_room && !is_newly_needed) return false;
     attempts.begun = now;
-    attempts.was_needed = peer.is_needed;
+    attempts.was_needed = peer.snapshot.is_needed();
     attempts.most_free_bytes = std::max(attempts.most_free_bytes, free_bytes);
     attempts.count = std::min(attempts.count + 1, count_max);
     return true;
@@ -78,8 +79,8 @@ class RetryPace {
   /// extend it for ever.
   bool is_last_chance(const Attempts& attempts, const core::Progress& peer, Instant now) const {
     using namespace std::chrono_literals;
-    if (peer.is_full && !peer.is_needed) return false;
-    const Duration longest = peer.is_needed ? 30s : std::max<Duration>(2min, 20 * cost_);
+    if (peer.report.is_full && !peer.snapshot.is_needed()) return false;
+    const Duration longest = peer.snapshot.is_needed() ? 30s : std::max<Duration>(2min, 20 * cost_);
     // The latest time of the core's next request. The extra 2 s allow for the core delaying that
     // request until a heartbeat.
     const Instant next_request = now + core::snapshot_pause_max + 2s;

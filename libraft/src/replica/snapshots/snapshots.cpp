@@ -137,7 +137,8 @@ void Snapshots::maintain(bool keeps_log, Instant now) {
   if (context_.machine.is_durable()) tell_durable_callers();
   if (!is_taking() || is_overdue(now)) sender_.offer_newest();
   const lifecycle::Shortage* const lack = context_.machine.state().shortage();
-  if (core_.is_restoring() && lack != nullptr) tell_callers(lack->error, context_.applied);
+  if (core_.apply_queue().is_restoring() && lack != nullptr)
+    tell_callers(lack->error, context_.applied);
   const auto asking =
       requests_.callers().waiting_up_to({Awaited::snapshot, context_.applied.value});
   compaction_.maintain({asking.has_value(), context_.shortage().has_value(), keeps_log}, now);
@@ -362,9 +363,9 @@ std::string Snapshots::stuck_peers() const {
   std::string text;
   if (!core_.is_leader()) return text;
   for (const auto& [id, peer] : core_.leader_state()->peers) {
-    if (peer.snapshot_failures == 0 || peer.is_lost) continue;
+    if (peer.snapshot.failures() == 0 || peer.contact.is_lost()) continue;
     text += (text.empty() ? "node " : "; node ") + to_string(id) + " needs a snapshot, but " +
-            (peer.is_full ? "has no room for it" : "the last attempt to send one failed");
+            (peer.report.is_full ? "has no room for it" : "the last attempt to send one failed");
   }
   return text;
 }
@@ -377,7 +378,7 @@ bool Snapshots::is_outdated_for(const core::SnapshotSend& request) const {
   if (leader == nullptr || !newest_ || newest_->meta.last.index < request.minimum) return false;
   const auto peer = leader->peers.find(request.to);
   if (peer == leader->peers.end()) return false;
-  if (peer->second.was_offered || peer->second.snapshot_failures > 0) return false;
+  if (peer->second.snapshot.was_offered() || peer->second.snapshot.failures() > 0) return false;
   const std::uint64_t little = std::max<std::uint64_t>(
       newest_->bytes / 8, context_.options.retention.snapshot_log_bytes / 64);
   return compaction_.bytes_since(newest_->meta.last.index) > little;
@@ -388,7 +389,7 @@ bool Snapshots::is_outdated_for(const core::SnapshotSend& request) const {
 bool Snapshots::is_overdue(Instant now) const {
   constexpr std::uint64_t slowest_bytes_per_second = std::uint64_t{16} << 20;
   const auto is_needed = [](const auto& item) {
-    return item.second.state == core::Progress::State::snapshot && item.second.is_needed;
+    return item.second.state == core::Progress::State::snapshot && item.second.snapshot.is_needed();
   };
   const bool is_urgent =
       core_.is_leader() && std::ranges::any_of(core_.leader_state()->peers, is_needed);

@@ -31,7 +31,8 @@ Ticket StopPreparation::start(Duration budget, Done done) {
 }
 
 bool StopPreparation::pays_within(Duration budget) const {
-  if (context_.machine.is_durable() || context_.is_healing() || context_.core.is_restoring())
+  if (context_.machine.is_durable() || context_.is_healing() ||
+      context_.core.apply_queue().is_restoring())
     return false;
   const Duration cost = snapshots_.time_to_take();
   if (snapshots_.time_to_replay() <= cost + context_.options.tuning.start_saving_min) return false;

@@ -80,7 +80,7 @@ void Directory::turn_ended() {
     const std::optional<Error> failure = hosted->failure();
     if (!failure) {
       follow(own, core);
-    } else if (core.was_named() && !own.is_dismissed) {
+    } else if (core.own_membership().was_named() && !own.is_dismissed) {
       violated(group, "O5", "stops although its group has not removed it: " + failure->detail);
     }
   }

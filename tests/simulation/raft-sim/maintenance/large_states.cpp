@@ -99,7 +99,7 @@ class LargeCluster {
     if (!stage_.require(world_.run_until(votes, transfer_time()), "V40",
                         node_name(newcomer) + " does not become a voter"))
       return;
-    if (world_.replica(newcomer)->core().is_restoring())
+    if (world_.replica(newcomer)->core().apply_queue().is_restoring())
       note(world_, newcomer, "a new voter is still restoring");
     const Stage::Pending call = stage_.begin(
         stage_.leader(), [removal](replica::Replica& replica, const Inquiries::Answer& answer) {

@@ -163,7 +163,7 @@ bool LastingFaults::is_silent(NodeId id) const {
 
 bool LastingFaults::seems_to_have_room(NodeId id) const {
   const auto& peers = world_.replica(stage_.leader())->core().leader_state()->peers;
-  return has_room(id) || (is_silent(id) && peers.contains(id) && !peers.at(id).is_full);
+  return has_room(id) || (is_silent(id) && peers.contains(id) && !peers.at(id).report.is_full);
 }
 
 bool LastingFaults::answers_with_room(NodeId id) const {

@@ -95,7 +95,8 @@ class Replacer {
       return std::ranges::all_of(hosts, [&](NodeId id) {
         Directory& own = fleet_.directory(id);
         const replica::Replica* const replica = own.working(group);
-        return replica != nullptr && own.has(*shard.lineage) && replica->core().was_named();
+        return replica != nullptr && own.has(*shard.lineage) &&
+               replica->core().own_membership().was_named();
       });
     };
     require(waits_for(have_begun), "O3", shard, "is not bootstrapped");

@@ -5,7 +5,7 @@
 #include <tuple>
 #include <vector>
 
-#include "core/succession.hpp"
+#include "core/policy/succession.hpp"
 #include "replica/lifecycle/machine_state.hpp"
 #include "replica/snapshots/snapshots.hpp"
 #include "scenarios/scenarios.hpp"
@@ -149,7 +149,7 @@ bool has_report_of_slowness(const Stage& stage) {
       if (replica == nullptr || !replica->core().is_leader()) continue;
       if (is_slow(replica->core().health())) return true;
       for (const auto& [peer, progress] : replica->core().leader_state()->peers) {
-        if (is_slow(progress.health)) return true;
+        if (is_slow(progress.report.health)) return true;
       }
     }
   }

@@ -1,14 +1,10 @@
 // The policy for leadership transfers: when a leader starts one on its own, which voter it picks,
-// and which requested targets it refuses.
+// and which requested targets it refuses. Safety does not depend on it.
 #pragma once
 
-#include <cstdint>
-#include <map>
 #include <optional>
-#include <span>
 
-#include <libraft/membership.hpp>
-#include "core/progress.hpp"
+#include "core/policy/leader_view.hpp"
 #include "core/ready.hpp"
 #include "core/reasons.hpp"
 
@@ -17,29 +13,10 @@ namespace raft::core {
 /// Whether the disk or state machine latency `own` is much higher than `other`.
 bool is_much_slower(Duration own, Duration other, Duration election_timeout);
 
-/// What a leader knows of itself and its peers at one moment.
-struct Outlook {
-  const std::map<NodeId, Progress>& peers;
-  const Membership& membership;
-  Instant now;
-  Duration election_timeout;
-  Health own;
-  std::optional<Instant> full_since;
-  std::optional<Instant> writing_since;  ///< When the oldest unfinished log write began.
-  /// When the oldest unapplied entry was passed to the state machine.
-  std::optional<Instant> applying_since;
-  NodeId unwilling;  ///< The target of the last leadership transfer, if that transfer failed.
-  std::span<const NodeId> avoided;
-  bool hand_over_when_slow = true;
-  /// The state machine is working through entries of this term. It does not hang, however long they
-  /// wait, and the next leader would get the same load.
-  bool is_under_load = false;
-};
-
 /// Returns the best voter to take over leadership, or 0 if none is responsive and able to lead.
-NodeId best_successor(const Outlook& outlook);
+NodeId best_successor(const LeaderView& view);
 /// Returns why leadership must not be transferred to `target`, or nullopt if it may be.
-std::optional<Objection::Kind> objection_to(NodeId target, const Outlook& outlook);
+std::optional<Objection::Kind> objection_to(NodeId target, const LeaderView& view);
 
 /// Makes an unhealthy leader transfer leadership to a healthier node. A leader with a bad disk or
 /// state machine still sends heartbeats, so its followers would never replace it (hashicorp/raft
@@ -54,7 +31,7 @@ class Succession {
 
   /// Decides whether the leader should transfer leadership. The leader calls this at each tick,
   /// unless a transfer is already under way.
-  Advice advise(const Outlook& outlook);
+  Advice advise(const LeaderView& view);
   /// This node has heard from another leader, so its last handover has not failed.
   void another_leads() {
     has_left_for_space_ = false;
@@ -63,7 +40,7 @@ class Succession {
 
  private:
   void double_wait(Instant now);
-  std::optional<Trouble> lasting_slowness(const Outlook& outlook);
+  std::optional<Trouble> lasting_slowness(const LeaderView& view);
 
   Duration slow_for_{0};  ///< Grows while this leader is slow, and shrinks while it is not.
   Instant advised_at_{};

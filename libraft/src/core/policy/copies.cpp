@@ -1,16 +1,34 @@
-#include "core/copies.hpp"
+#include "core/policy/copies.hpp"
 
 #include <algorithm>
 
 namespace raft::core {
 
+bool needs_barrier(const Leader& leader, const Progress& peer) {
+  return peer.report.health.is_copied && peer.copy_barrier == Index{} && !leader.transfer;
+}
+
+bool has_passed_barrier(const Progress& peer, Index commit) {
+  return peer.copy_barrier != Index{} && peer.copy_barrier <= std::min(commit, peer.shown);
+}
+
+bool is_unconfirmed_copy(NodeId id, const Leader& leader, Index commit) {
+  if (!leader.has_heard_of_copy) return false;
+  const Progress* const peer = leader.find(id);
+  if (peer == nullptr || !peer->report.health.is_copied) return false;
+  return peer->copy_barrier == Index{} || peer->copy_barrier > commit;
+}
+
 Index quorum_index(const Membership& membership, const std::function<Index(NodeId)>& match,
-                   const std::function<bool(NodeId)>& is_copy) {
+                   const Leader& leader, Index commit) {
   Index of_all = quorum_index(membership, match);
+  if (!leader.has_heard_of_copy) return of_all;
   const auto lower = [&](NodeId id) { of_all = std::min(of_all, match(id)); };
   for_each_incoming(membership, lower);
   for_each_outgoing(membership, lower);
-  const auto without_copies = [&](NodeId id) { return is_copy(id) ? Index{} : match(id); };
+  const auto without_copies = [&](NodeId id) {
+    return is_unconfirmed_copy(id, leader, commit) ? Index{} : match(id);
+  };
   return std::max(of_all, quorum_index(membership, without_copies));
 }
 
@@ -25,8 +43,17 @@ Verdict tally(const Membership& membership, const std::map<NodeId, bool>& votes,
   return has_quorum(membership, may_grant, is_copy) ? Verdict::pending : Verdict::lost;
 }
 
-std::vector<NodeId> VoteAnswers::blocking_copies(const Membership& membership,
-                                                 Instant since) const {
+void CopyStatus::leader_heard(const LeaderMark& mark) {
+  if (mark.has_caught_up) is_copied_ = false;
+  answers_.clear();
+}
+
+void CopyStatus::elected() {
+  is_copied_ = false;
+  answers_.clear();
+}
+
+std::vector<NodeId> CopyStatus::blocking_copies(const Membership& membership, Instant since) const {
   const auto has_answered = [&](NodeId id) {
     return answers_.contains(id) && answers_.at(id).at >= since;
   };

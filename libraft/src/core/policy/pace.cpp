@@ -1,4 +1,4 @@
-#include "core/pace.hpp"
+#include "core/policy/pace.hpp"
 
 #include <algorithm>
 

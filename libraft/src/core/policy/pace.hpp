@@ -1,4 +1,5 @@
-// Estimates the latency of log writes, or of applying entries to the state machine.
+// Estimates the latency of log writes, or of applying entries to the state machine. Safety does not
+// depend on it.
 #pragma once
 
 #include <array>

@@ -1,4 +1,5 @@
-// Carries the log's clock across elections. See
+// Carries the log's clock across elections. Raft's safety does not depend on it, but what expires
+// by the log's time does. See
 // docs/internals/decisions/0044-the-logs-clock-runs-through-outages.md.
 #pragma once
 
@@ -7,6 +8,7 @@
 #include <optional>
 
 #include <libraft/types.hpp>
+#include "core/log.hpp"
 #include "protocol/durable.hpp"
 #include "protocol/message.hpp"
 
@@ -31,12 +33,61 @@ struct NodeTime {
   std::uint64_t clock_id = 0;  ///< See Options::clock_id.
 };
 
+/// The estimates of the voters that elect a candidate.
+class Estimates {
+ public:
+  void add(TimeEstimate estimate, Instant now);
+  /// The smallest monotonic estimate. Without one, the smallest dated estimate, if each voter gave
+  /// one. So one right clock restrains all wrong ones.
+  TimeEstimate smallest(Instant now) const;
+
+ private:
+  std::optional<Duration> monotonic_;  ///< Offsets, as in LogClock.
+  std::optional<Duration> dated_;
+  bool lacks_one_ = false;
+};
+
+/// Gives the entries of one leader their times.
+class TermClock {
+ public:
+  TermClock() = default;
+  /// Continues from `last`, the time of the last entry, and adds the time that has passed since, as
+  /// far as the voters can tell.
+  TermClock(LogTime last, TimeEstimate estimate, Instant now);
+
+  /// The time that a new entry would get, after one with the time `last`.
+  LogTime time(Instant now, LogTime last) const;
+  LogTime time_at_start() const { return time_at_start_; }
+  Instant started() const { return started_; }
+  /// What dates have added to the last entry's time, to give time_at_start().
+  Duration added_by_dates() const { return added_by_dates_; }
+
+ private:
+  LogTime time_at_start_;
+  Instant started_{};
+  Duration added_by_dates_{0};
+};
+
 /// What one node knows of the log's present time, by term. Each leader's clock is apart from those
 /// of earlier terms, because an election can lose time.
 class LogClock {
  public:
-  /// A delayed message counts once messages have agreed with it for `patience`.
-  explicit LogClock(Duration patience) : patience_(patience) {}
+  /// A delayed message counts once messages have agreed with it for `patience`. See
+  /// Options::clock_id.
+  explicit LogClock(Duration patience, std::uint64_t clock_id = 0)
+      : patience_(patience), clock_id_(clock_id) {}
+
+  /// Starts the clock of this node as the leader of `term`, from the `estimates` of its other
+  /// voters.
+  TermClock start_term(Term term, Estimates estimates, const Log& log, Instant now);
+  /// The estimate that this node sends with its vote.
+  TimeEstimate estimate_for(EntryId candidate_last, const Log& log, Instant now) const;
+  /// See the methods of Core with these two names.
+  void set_date(Duration date, Instant now, const Log& log, const HardState& hard);
+  std::optional<DatedTime> new_dated_time(Duration date, Instant now, const Log& log,
+                                          const HardState& hard) const;
+  /// Renews `hard.dated` by the last date that was set, if it is out of date.
+  void update_dated_time(Instant now, const Log& log, HardState& hard) const;
 
   /// The leader of `term`, which may be this node, has said that it is `time`.
   void heard(Term term, LogTime time, Instant now);
@@ -69,21 +120,9 @@ class LogClock {
   };
 
   Duration patience_;
+  std::uint64_t clock_id_;
+  std::optional<Duration> date_offset_;  ///< The date minus the monotonic clock, as last told.
   std::map<Term, Reading> readings_;
-};
-
-/// The estimates of the voters that elect a candidate.
-class Estimates {
- public:
-  void add(TimeEstimate estimate, Instant now);
-  /// The smallest monotonic estimate. Without one, the smallest dated estimate, if each voter gave
-  /// one. So one right clock restrains all wrong ones.
-  TimeEstimate smallest(Instant now) const;
-
- private:
-  std::optional<Duration> monotonic_;  ///< Offsets, as in LogClock.
-  std::optional<Duration> dated_;
-  bool lacks_one_ = false;
 };
 
 }  // namespace raft::core

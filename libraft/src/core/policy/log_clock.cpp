@@ -1,8 +1,9 @@
-#include "core/log_clock.hpp"
+#include "core/policy/log_clock.hpp"
 
 #include <algorithm>
 
 #include "protocol/encoding.hpp"
+#include "protocol/features.hpp"
 
 namespace raft::core {
 namespace {
@@ -29,6 +30,61 @@ bool is_date_set(Duration date) { return date >= first_set_date && date < Durati
 
 LogTime advance_by_dates(LogTime last, LogTime estimate) {
   return std::clamp(estimate, last, LogTime{last.since_founding + dated_gap_max});
+}
+
+TermClock::TermClock(LogTime last, TimeEstimate estimate, Instant now) : started_(now) {
+  if (estimate.source == Source::dated) {
+    time_at_start_ = advance_by_dates(last, estimate.time);
+    added_by_dates_ = time_at_start_.since_founding - last.since_founding;
+  } else {
+    time_at_start_ = std::max(last, estimate.time);
+  }
+}
+
+LogTime TermClock::time(Instant now, LogTime last) const {
+  const Duration passed = std::max(now - started_, Duration{0});
+  return std::max(last, LogTime{time_at_start_.since_founding + passed});
+}
+
+TermClock LogClock::start_term(Term term, Estimates estimates, const Log& log, Instant now) {
+  estimates.add(estimate_for(log.last(), log, now), now);
+  const TermClock clock(log.last_time(), estimates.smallest(now), now);
+  heard(term, clock.time_at_start(), now);
+  return clock;
+}
+
+/// The clock of the term of the candidate's last entry counts. An earlier term's clock may be
+/// ahead, by time that an election has lost since. To make up for that time now would end the locks
+/// that were taken after the loss too early. So a voter that has missed the term calls its estimate
+/// dated, which can only lower the candidate's own.
+TimeEstimate LogClock::estimate_for(EntryId candidate_last, const Log& log, Instant now) const {
+  TimeEstimate own = estimate(candidate_last.term, now);
+  if (own.source != Source::none) return own;
+  own = estimate(log.last().term, now);
+  own.source = std::min(own.source, Source::dated);
+  return own;
+}
+
+void LogClock::set_date(Duration date, Instant now, const Log& log, const HardState& hard) {
+  date_offset_ = date - now.time_since_epoch();
+  forget_before(log.term_at(hard.commit).value_or(Term{}));
+  if (hard.dated.term == log.last().term) resume(hard.dated, {now, date, clock_id_});
+}
+
+/// The stored time is of the last entry's term, so a new term's time is written in one batch with
+/// its first entry. It waits for a committed version, because an earlier release cannot read it.
+std::optional<DatedTime> LogClock::new_dated_time(Duration date, Instant now, const Log& log,
+                                                  const HardState& hard) const {
+  const ClusterVersion version = log.membership_at(hard.commit).membership->version;
+  if (!has(version, Feature::dates)) return {};
+  const std::uint64_t clock_id = has(version, Feature::monotonic_dates) ? clock_id_ : 0;
+  return replacement(hard.dated, log.last().term, {now, date, clock_id});
+}
+
+void LogClock::update_dated_time(Instant now, const Log& log, HardState& hard) const {
+  if (!date_offset_) return;
+  const Duration date = *date_offset_ + now.time_since_epoch();
+  if (const auto renewed = new_dated_time(date, now, log, hard)) hard.dated = *renewed;
 }
 
 void LogClock::heard(Term term, LogTime time, Instant now) {
