@@ -7,7 +7,7 @@
 #include <utility>
 #include <vector>
 
-#include "replica/members/admission.hpp"
+#include "replica/bootstrap/admission.hpp"
 #include "sim/world/digest.hpp"
 #include "transport/addresses.hpp"
 

@@ -9,7 +9,7 @@
 #include <string>
 #include <utility>
 
-#include "replica/host/options_check.hpp"
+#include "replica/options_check.hpp"
 #include "replica/snapshots/snapshots.hpp"
 #include "sim/report/trace_text.hpp"
 #include "sim/run/settings.hpp"

@@ -7,7 +7,7 @@
 #include "node/group_impl.hpp"
 #include "node/node_impl.hpp"
 #include "node/read_call.hpp"
-#include "replica/members/admission.hpp"
+#include "replica/bootstrap/admission.hpp"
 #include "transport/addresses.hpp"
 
 namespace raft {

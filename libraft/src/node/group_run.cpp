@@ -4,7 +4,7 @@
 
 #include "node/index_skip.hpp"
 #include "node/node_impl.hpp"
-#include "replica/host/options_check.hpp"
+#include "replica/options_check.hpp"
 
 namespace raft::node {
 // Request ids derive from the seed, and a late reply to an earlier run must not match them. So the

@@ -1,14 +1,14 @@
 raft_layer(replica TOGETHER SOURCES
-  advancing.cpp context.cpp receiving.cpp replica.cpp serial_queue.cpp status.cpp
-  bootstrap/beginning.cpp bootstrap/bootstrap.cpp bootstrap/founding.cpp
+  advancing.cpp context.cpp error_texts.cpp options_check.cpp receiving.cpp replica.cpp
+  serial_queue.cpp status.cpp versions.cpp
+  bootstrap/admission.cpp bootstrap/beginning.cpp bootstrap/bootstrap.cpp bootstrap/founding.cpp
   bootstrap/member_search.cpp bootstrap/prior_state.cpp bootstrap/recovery.cpp
   bootstrap/start_context.cpp
-  host/copy_mark.cpp host/erasure.cpp host/gatekeeper.cpp host/host.cpp host/options_check.cpp
+  host/copy_mark.cpp host/erasure.cpp host/gatekeeper.cpp host/host.cpp
   lifecycle/first_state.cpp lifecycle/group_phase.cpp lifecycle/machine_runner.cpp
   lifecycle/machine_state.cpp
   machine/backup.cpp machine/machine.cpp machine/sessions.cpp machine/skipped_commands.cpp
-  members/admission.cpp members/change_line.cpp members/preference.cpp members/upkeep.cpp
-  members/versions.cpp
+  members/change_line.cpp members/preference.cpp members/upkeep.cpp
   repair/comparisons.cpp repair/digest.cpp repair/healer.cpp repair/repair.cpp repair/standing.cpp
   repair/survivor.cpp repair/verdict.cpp
   requests/callers.cpp requests/deadlines.cpp requests/forwarded.cpp requests/forwarding.cpp

@@ -7,7 +7,7 @@
 #include <utility>
 
 #include <libraft/types.hpp>
-#include "replica/snapshots/peer_window.hpp"
+#include "replica/peer_window.hpp"
 
 namespace raft::replica {
 

@@ -12,10 +12,10 @@
 #include <libraft/status.hpp>
 #include "core/core.hpp"
 #include "protocol/service.hpp"
+#include "replica/leader_clock.hpp"
 #include "replica/lifecycle/first_state.hpp"
 #include "replica/lifecycle/group_phase.hpp"
 #include "replica/lifecycle/machine_runner.hpp"
-#include "replica/requests/leader_clock.hpp"
 #include "replica/serial_queue.hpp"
 #include "replica/tuned_options.hpp"
 

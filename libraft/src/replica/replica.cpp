@@ -5,10 +5,10 @@
 #include <utility>
 
 #include "core/describe.hpp"
-#include "replica/bootstrap/founding.hpp"
-#include "replica/host/options_check.hpp"
+#include "replica/error_texts.hpp"
 #include "replica/machine/backup.hpp"
 #include "replica/members/change_line.hpp"
+#include "replica/options_check.hpp"
 #include "util/assert.hpp"
 
 namespace raft::replica {

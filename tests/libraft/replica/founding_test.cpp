@@ -9,6 +9,7 @@
 
 #include "core/random.hpp"
 #include "replica/bootstrap/beginning.hpp"
+#include "replica/error_texts.hpp"
 #include "storage/boot_mark.hpp"
 #include "tests/libraft/replica/hand_ports.hpp"
 

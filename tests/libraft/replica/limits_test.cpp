@@ -4,7 +4,7 @@
 #include <vector>
 
 #include "protocol/limits.hpp"
-#include "replica/host/options_check.hpp"
+#include "replica/options_check.hpp"
 #include "tests/libraft/replica/hand_group.hpp"
 
 namespace raft::replica::limits_cases {

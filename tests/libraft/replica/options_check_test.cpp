@@ -4,7 +4,7 @@
 #include <tuple>
 
 #include "protocol/limits.hpp"
-#include "replica/host/options_check.hpp"
+#include "replica/options_check.hpp"
 
 namespace raft::test::options_check_cases {
 

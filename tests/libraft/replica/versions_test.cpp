@@ -1,7 +1,7 @@
 // How far the members let the cluster's version rise.
 #include <catch2/catch.hpp>
 
-#include "replica/members/versions.hpp"
+#include "replica/versions.hpp"
 #include "tests/libraft/replica/hand_group.hpp"
 
 namespace raft::test::versions_cases {

@@ -6,6 +6,7 @@
 #include <regex>
 #include <set>
 #include <string_view>
+#include <vector>
 
 namespace tidy {
 
@@ -157,6 +158,37 @@ std::optional<std::string> why_not_server(const fs::path& file, std::string_view
   return {};
 }
 
+// The position of a file below libraft/src in the order that replica/README.md shows, if it has
+// one.
+std::optional<std::size_t> rank_in_replica(const fs::path& file) {
+  static const std::vector<Names> order = {
+      {"ports", "budget", "peer_window", "serial_queue", "tuned_options", "error_texts"},
+      {"machine"},
+      {"lifecycle"},
+      {"context", "leader_clock", "versions"},
+      {"sleep"},
+      {"requests"},
+      {"snapshots"},
+      {"repair"},
+      {"members"},
+      {"replica", "receiving", "advancing", "status", "options_check"},
+      {"bootstrap"},
+      {"host"},
+  };
+  const std::string part = file.lexically_relative("replica").begin()->stem().native();
+  for (std::size_t rank = 0; rank < order.size(); ++rank) {
+    if (order[rank].contains(part)) return rank;
+  }
+  return {};
+}
+
+std::optional<std::string> why_not_in_replica(const fs::path& file, const fs::path& header) {
+  const auto rank = rank_in_replica(file);
+  if (!rank) return file.native() + " has no place in the order of replica";
+  if (rank_in_replica(header) <= rank) return {};
+  return header.native() + " comes later in the order of replica";
+}
+
 bool may_know_rocksdb(std::string_view layer) { return layer.ends_with("/rocks"); }
 
 // Whether the header is one of RocksDB's, or includes one.
@@ -175,6 +207,10 @@ std::optional<std::string> why_not_layer(const fs::path& file, std::string_view 
   const std::string other = layer_in(layers(), header);
   if (!other.empty() && other != layer && !layers().at(layer).contains(other)) {
     return layer + " must not know " + other;
+  }
+  if (layer == "replica" && other == layer) {
+    if (auto reason = why_not_in_replica(file.lexically_relative("libraft/src"), header))
+      return reason;
   }
   if (header.starts_with("boost/asio") && layer != "transport/tcp" && layer != "node") {
     return "only transport/tcp and node know Asio";

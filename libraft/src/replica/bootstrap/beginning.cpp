@@ -3,9 +3,9 @@
 #include <algorithm>
 #include <utility>
 
+#include "replica/bootstrap/admission.hpp"
 #include "replica/bootstrap/recovery.hpp"
-#include "replica/host/erasure.hpp"
-#include "replica/members/admission.hpp"
+#include "replica/error_texts.hpp"
 
 namespace raft::replica {
 namespace {

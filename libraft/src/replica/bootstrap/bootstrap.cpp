@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "protocol/phrases.hpp"
+#include "replica/error_texts.hpp"
 #include "storage/boot_mark.hpp"
 
 namespace raft::replica {

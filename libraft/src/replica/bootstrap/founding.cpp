@@ -3,7 +3,7 @@
 #include <algorithm>
 
 #include "protocol/phrases.hpp"
-#include "replica/members/versions.hpp"
+#include "replica/versions.hpp"
 #include "util/assert.hpp"
 
 namespace raft::replica {
@@ -45,18 +45,6 @@ PersistWork founding_work(const RecoveredLog& log, NodeId founder, std::vector<M
   work.hard_state->dated = log.dated_in(entry.term);
   work.entries.push_back(std::make_shared<const Entry>(std::move(entry)));
   return work;
-}
-
-std::string id_is_taken(const Member& by) {
-  return "node " + to_string(by.id) + " is a member with another data directory (instance " +
-         to_string(by.instance) + "); if that one is lost, remove node " + to_string(by.id) +
-         " from the cluster first";
-}
-
-std::string was_removed(const std::string& node, GroupId group) {
-  if (group == GroupId{}) return node + " was removed from the cluster";
-  return node + " was removed from group " + to_string(group) +
-         "; stop and erase the group there before it comes back";
 }
 
 std::string list_of(const std::vector<Member>& members) {

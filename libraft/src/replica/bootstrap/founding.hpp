@@ -28,12 +28,6 @@ PersistWork founding_work(const RecoveredLog& log, NodeId founder, std::vector<M
 /// snapshot for a committed one, so it names the founders, and not the members that the state had.
 SnapshotMeta with_founders(SnapshotMeta state, std::vector<Member> founders);
 
-/// The refusal of a node with another data directory than the member of its id.
-std::string id_is_taken(const Member& by);
-
-/// Says that `node` was removed. Group 0 is the only one of most clusters, and is not named.
-std::string was_removed(const std::string& node, GroupId group);
-
 /// "1 at 10.0.0.1:7000, 2 at 10.0.0.2:7000"
 std::string list_of(const std::vector<Member>& members);
 

@@ -4,8 +4,8 @@
 #include <utility>
 
 #include "replica/lifecycle/first_state.hpp"
-#include "replica/members/versions.hpp"
 #include "replica/repair/survivor.hpp"
+#include "replica/versions.hpp"
 
 namespace raft::replica {
 namespace {

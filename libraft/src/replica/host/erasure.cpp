@@ -98,12 +98,6 @@ Result<void> delete_group(GroupId group, storage::KvEngine& engine, storage::Fil
   return staged ? erase_all(group, batch, engine, snapshots, keeper) : staged;
 }
 
-Error was_deleted(GroupId group) {
-  return {Errc::conflict, "group " + to_string(group) +
-                              " was deleted on this node: give a new group a new id, one that the "
-                              "cluster has never used"};
-}
-
 // Removes the leftover snapshot files of erased groups. Skips a group that this node is joining
 // again, because that group may be receiving its first snapshot.
 Result<void> finish_erasures(const storage::KvEngine& engine, storage::FileSystem& snapshots,

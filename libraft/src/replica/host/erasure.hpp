@@ -23,9 +23,6 @@ Result<void> erase_group(GroupId group, storage::KvEngine& engine, storage::File
 Result<void> delete_group(GroupId group, storage::KvEngine& engine, storage::FileSystem& snapshots,
                           IdentityKeeper& keeper);
 
-/// The error for each attempt to start or create a deleted group.
-Error was_deleted(GroupId group);
-
 /// Removes the snapshot files that an interrupted erasure has left. Called when a node starts.
 Result<void> finish_erasures(const storage::KvEngine& engine, storage::FileSystem& snapshots,
                              const storage::Identity& identity);

@@ -5,7 +5,7 @@
 #include <utility>
 
 #include "protocol/phrases.hpp"
-#include "replica/bootstrap/founding.hpp"
+#include "replica/error_texts.hpp"
 #include "replica/replica.hpp"
 
 namespace raft::replica {

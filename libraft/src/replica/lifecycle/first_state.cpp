@@ -4,7 +4,6 @@
 #include <utility>
 
 #include "protocol/features.hpp"
-#include "replica/repair/survivor.hpp"
 
 namespace raft::replica::lifecycle {
 namespace {
@@ -117,6 +116,13 @@ bool may_heal(const GroupOptions& options, const Membership& membership) {
          membership.members.size() > 1;
 }
 
+Result<void> check_not_retired(const std::set<StateMark>& marks,
+                               const storage::SnapshotFiles& files) {
+  if (!marks.contains(StateMark::retired)) return {};
+  return Error{Errc::conflict, "another group was recovered from this replica (" +
+                                   files.path_of(StateMark::retired) + "): erase it"};
+}
+
 Result<FirstState> first_state(Machine& machine, const RecoveredLog& log,
                                const GroupOptions& options, NodeId id, InstanceId instance,
                                const Ports& ports, const util::ProgressLog& progress) {
@@ -124,7 +130,7 @@ Result<FirstState> first_state(Machine& machine, const RecoveredLog& log,
   auto marks = files.marks();
   if (!marks) return marks.error();
   FirstState first{Serving{}, log.base.last.index, {}, *std::move(marks), log.bytes};
-  const Result<void> is_unused = judge_survivor(first.marks, files).is_unused;
+  const Result<void> is_unused = check_not_retired(first.marks, files);
   if (!is_unused) return is_unused.error();
   const bool is_marked = first.marks.contains(StateMark::differs);
   const bool is_replaced = first.marks.contains(StateMark::replaced);

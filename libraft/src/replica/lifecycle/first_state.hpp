@@ -26,6 +26,10 @@ Result<void> load_machine(Machine& machine, const RecoveredLog& log, const ReadE
 /// Whether a replica with a damaged state may fetch a peer's snapshot instead of failing.
 bool may_heal(const GroupOptions& options, const Membership& membership);
 
+/// Returns the error `conflict` if another group was recovered from the replica with these marks.
+Result<void> check_not_retired(const std::set<storage::StateMark>& marks,
+                               const storage::SnapshotFiles& files);
+
 struct FirstState {
   Condition condition;
   Index applied;  ///< The state machine's last applied index. Applying continues after it.

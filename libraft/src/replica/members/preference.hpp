@@ -8,7 +8,7 @@
 
 #include <libraft/options.hpp>
 #include "core/core.hpp"
-#include "replica/members/versions.hpp"
+#include "replica/versions.hpp"
 
 namespace raft::replica {
 

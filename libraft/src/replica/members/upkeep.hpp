@@ -5,8 +5,8 @@
 #include <cstdint>
 
 #include "replica/members/preference.hpp"
-#include "replica/members/versions.hpp"
 #include "replica/requests/requests.hpp"
+#include "replica/versions.hpp"
 
 namespace raft::replica {
 

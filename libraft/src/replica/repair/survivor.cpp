@@ -1,15 +1,13 @@
 #include "replica/repair/survivor.hpp"
 
+#include "replica/lifecycle/first_state.hpp"
+
 namespace raft::replica {
 
 Survivor judge_survivor(const Marks& marks, const storage::SnapshotFiles& files) {
   using storage::StateMark;
   Survivor survivor;
-  if (marks.contains(StateMark::retired)) {
-    survivor.is_unused =
-        Error{Errc::conflict, "another group was recovered from this replica (" +
-                                  files.path_of(StateMark::retired) + "): erase it"};
-  }
+  survivor.is_unused = lifecycle::check_not_retired(marks, files);
   const auto out_of_service = [&](const std::string& why) {
     return Error{Errc::corrupt,
                  why + " (" + files.path_of(StateMark::differs) +

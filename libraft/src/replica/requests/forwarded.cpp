@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "protocol/limits.hpp"
-#include "replica/bootstrap/founding.hpp"
+#include "replica/error_texts.hpp"
 
 namespace raft::replica {
 namespace {

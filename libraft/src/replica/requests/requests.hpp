@@ -10,12 +10,12 @@
 #include <vector>
 
 #include "replica/context.hpp"
-#include "replica/members/versions.hpp"
 #include "replica/requests/callers.hpp"
 #include "replica/requests/deadlines.hpp"
 #include "replica/requests/overload.hpp"
 #include "replica/requests/results.hpp"
 #include "replica/sleep/sleep.hpp"
+#include "replica/versions.hpp"
 
 namespace raft::replica {
 

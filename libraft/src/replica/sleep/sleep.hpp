@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "replica/context.hpp"
-#include "replica/members/versions.hpp"
+#include "replica/versions.hpp"
 
 namespace raft::replica {
 

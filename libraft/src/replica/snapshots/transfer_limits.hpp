@@ -6,7 +6,7 @@
 
 #include <libraft/options.hpp>
 #include "protocol/limits.hpp"
-#include "replica/snapshots/peer_window.hpp"
+#include "replica/peer_window.hpp"
 #include "replica/tuned_options.hpp"
 
 namespace raft::replica {

@@ -9,7 +9,7 @@
 
 #include "maintenance/fleet.hpp"
 #include "maintenance/maintenance.hpp"
-#include "replica/members/admission.hpp"
+#include "replica/bootstrap/admission.hpp"
 
 namespace raft::sim::maintenance {
 namespace {

@@ -4,7 +4,7 @@
 #include <vector>
 
 #include "replica/host/erasure.hpp"
-#include "replica/host/options_check.hpp"
+#include "replica/options_check.hpp"
 
 namespace raft::sim {
 namespace {

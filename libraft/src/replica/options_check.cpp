@@ -1,4 +1,4 @@
-#include "replica/host/options_check.hpp"
+#include "replica/options_check.hpp"
 
 #include <set>
 #include <string>

@@ -1,4 +1,4 @@
-#include "replica/members/versions.hpp"
+#include "replica/versions.hpp"
 
 #include <algorithm>
 #include <chrono>

@@ -1,8 +1,8 @@
-#include "replica/members/admission.hpp"
+#include "replica/bootstrap/admission.hpp"
 
 #include <utility>
 
-#include "replica/members/versions.hpp"
+#include "replica/versions.hpp"
 
 #include "protocol/phrases.hpp"
 
