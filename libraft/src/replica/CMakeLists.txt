@@ -1,5 +1,5 @@
 raft_layer(replica TOGETHER SOURCES
-  advancing.cpp context.cpp error_texts.cpp options_check.cpp receiving.cpp replica.cpp
+  advancing.cpp clock.cpp context.cpp error_texts.cpp options_check.cpp receiving.cpp replica.cpp
   serial_queue.cpp status.cpp versions.cpp
   bootstrap/admission.cpp bootstrap/beginning.cpp bootstrap/bootstrap.cpp bootstrap/founding.cpp
   bootstrap/member_search.cpp bootstrap/prior_state.cpp bootstrap/recovery.cpp

@@ -12,7 +12,8 @@ lifecycle::Circumstances Replica::circumstances() {
   // Applying pauses while more than this many bytes of replies wait for delivery to their callers.
   // Even a short command can have a reply of several MiB.
   constexpr std::size_t untold_bytes_max = std::size_t{16} << 20;
-  return {sleep_.now(), lifecycle::may_heal(context_.options, *core_.membership().membership),
+  return {context_.clock.now(),
+          lifecycle::may_heal(context_.options, *core_.membership().membership),
           requests_.results().bytes() <= untold_bytes_max};
 }
 
@@ -27,7 +28,7 @@ void Replica::machine_changed(bool was_healing) {
   } else {
     snapshots_.compaction().forget_flush_request();
   }
-  core_.disk_is_full(context_.shortage().has_value(), sleep_.now());
+  core_.disk_is_full(context_.shortage().has_value(), context_.clock.now());
   if (context_.is_healing() && !was_healing) {
     repair_.state_lost();
     fail_if_removed();
@@ -41,7 +42,7 @@ void Replica::machine_changed(bool was_healing) {
 
 void Replica::prepare(const lifecycle::Job& job, lifecycle::Workpiece& piece) {
   requests_.prepare_reads(job.reads, piece);
-  piece.begun = sleep_.last_look();
+  piece.begun = context_.clock.last_reading();
   dated_of_job_ = core_.hard_state().dated;
   piece.wants_digest = !job.entries.empty() && repair_.comparisons().begins_at(*job.entries.back());
 }
@@ -51,7 +52,7 @@ void Replica::job_done(const lifecycle::Job& job, lifecycle::Workpiece& piece) {
   requests_.reads_done(piece);
   if (job.kind == JobKind::restore) return restored(job.file);
   if (job.kind == JobKind::apply) {
-    const Duration took = sleep_.now() - piece.begun;
+    const Duration took = context_.clock.now() - piece.begun;
     context_.counters.apply_us.record(microseconds(took));
     requests_.job_took(job.entries, took);
     snapshots_.job_took(took);
@@ -59,7 +60,7 @@ void Replica::job_done(const lifecycle::Job& job, lifecycle::Workpiece& piece) {
   if (!job.entries.empty()) applied(job.entries, std::move(piece.outcomes));
   if (!piece.capture || !*piece.capture || context_.has_failed()) return;
   if (job.kind == JobKind::capture) {
-    const Duration took = context_.ports.driver.now() - piece.begun;
+    const Duration took = context_.clock.peek() - piece.begun;
     return snapshots_.captured(std::move(**piece.capture), took);
   }
   if (core_.is_restoring()) return;
@@ -76,7 +77,7 @@ void Replica::applied(const std::vector<EntryPtr>& entries, std::vector<Outcome>
       membership_applied({entry.index, *membership});
     requests_.applied(entry, outcomes[at]);
   }
-  core_.applied(entries.back()->index, sleep_.last_look());
+  core_.applied(entries.back()->index, context_.clock.last_reading());
   machine_reached(entries.back()->index);
   context_.wake();
 }

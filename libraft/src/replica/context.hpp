@@ -12,6 +12,7 @@
 #include <libraft/status.hpp>
 #include "core/core.hpp"
 #include "protocol/service.hpp"
+#include "replica/clock.hpp"
 #include "replica/leader_clock.hpp"
 #include "replica/lifecycle/first_state.hpp"
 #include "replica/lifecycle/group_phase.hpp"
@@ -115,6 +116,7 @@ struct Context {
   const TunedOptions options;
   const Ports ports;
   core::Core core;
+  ReplicaClock clock{ports.driver, core, options.timing};
   SerialQueue files_queue;  ///< Runs every job that changes snapshot files or marker files.
   lifecycle::MachineRunner machine;
   /// The state machine's last applied index, as last reported to the replica's thread.

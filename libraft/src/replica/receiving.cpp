@@ -21,7 +21,7 @@ void Replica::receive(const Message& message) try {
   if (message.term.value > core_.term().value + leap_max) {
     ++context_.counters.absurd_terms;
     context_.ports.transport.disconnect(message.from, "its term is absurd");
-    const Instant now = sleep_.now();
+    const Instant now = context_.clock.now();
     if (absurd_term_logged_ && now - *absurd_term_logged_ < absurd_term_log_pause) return;
     absurd_term_logged_ = now;
     RAFT_LOG(context_.ports.log, error,
@@ -36,7 +36,7 @@ void Replica::receive(const Message& message) try {
   if (sleep_.since() && is_late && message.term == core_.term()) return;
   sleep_.forget_request();
   sleep_.wake_up(message.from);
-  const Instant now = sleep_.now();
+  const Instant now = context_.clock.now();
   core_.receive(message, now, context_.is_proven_member(message.from));
   if (message.from == core_.leader() && message.term == core_.term()) {
     context_.leader_clock.heard(message, now);
@@ -140,7 +140,7 @@ void Replica::dispatch(NodeId from, ServiceBody& body, Reply reply) {
 /// for example if the peer lost power.
 void Replica::peer_connected(NodeId peer) {
   sleep_.wake_up();
-  core_.peer_connected(peer, sleep_.now());
+  core_.peer_connected(peer, context_.clock.now());
   repair_.peer_connected(peer);
   context_.connected.insert(peer);
   versions_.forget(peer);
@@ -150,7 +150,7 @@ void Replica::peer_connected(NodeId peer) {
 
 void Replica::peer_lost(NodeId peer) {
   sleep_.wake_up();
-  core_.peer_lost(peer, sleep_.now());
+  core_.peer_lost(peer, context_.clock.now());
   context_.connected.erase(peer);
   versions_.forget(peer);
   requests_.link_ended(peer);
@@ -159,7 +159,7 @@ void Replica::peer_lost(NodeId peer) {
 
 void Replica::peer_is_sending(NodeId peer, Duration clock, Instant at) {
   if (context_.has_failed() || sleep_.since() || context_.ignores(peer)) return;
-  core_.peer_is_sending(peer, clock, at, sleep_.now());
+  core_.peer_is_sending(peer, clock, at, context_.clock.now());
   if (core_.has_ready()) context_.wake();
 }
 

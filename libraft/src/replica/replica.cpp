@@ -70,7 +70,7 @@ Replica::Replica(const Self& self, const TunedOptions& options, RecoveredLog rec
                  [this](const core::SnapshotWanted& wanted, const Result<void>& result) {
                    repair_.snapshot_ended(wanted, result);
                  }),
-      repair_(context_, sleep_, requests_, snapshots_, standing_of(first.marks)) {
+      repair_(context_, requests_, snapshots_, standing_of(first.marks)) {
   core_.set_date(ports.driver.date(), core_.now());
   context_.applied = applied.last.index;
   context_.applied_membership = applied.membership;
@@ -115,7 +115,7 @@ Ticket Replica::prepare_stop(Duration budget, Done done) {
       budget, [this, done = std::move(done)](Result<void> result) mutable {
         // The stop may come before the next tick would compact the log.
         if (!context_.has_failed() && !context_.is_stopping() && !context_.is_healing())
-          snapshots_.maintain(repair_.comparisons().is_open(), sleep_.now());
+          snapshots_.maintain(repair_.comparisons().is_open(), context_.clock.now());
         done(std::move(result));
       });
 }
@@ -161,12 +161,11 @@ void Replica::set_priority(std::uint32_t priority) { upkeep_.set_priority(priori
 // --- time ---
 
 void Replica::tick() try {
-  if (context_.has_failed() || (sleep_.since() && !needs_to_wake(context_.ports.driver.now())))
-    return;
+  if (context_.has_failed() || (sleep_.since() && !needs_to_wake(context_.clock.peek()))) return;
   sleep_.wake_up();
   context_.machine.look();
   if (context_.has_failed()) return;
-  const Instant now = sleep_.now();
+  const Instant now = context_.clock.now();
   core_.disk_is_full(context_.shortage().has_value(), now);
   core_.decline_leadership(!upkeep_.may_lead());
   if (does_leaders_work(now)) core_.excuse_machine(now);
@@ -183,7 +182,8 @@ void Replica::tick() try {
   if (context_.has_failed()) return;
   if (now - last_maintenance_ >= std::chrono::milliseconds(100)) {
     last_maintenance_ = now;
-    if (!context_.is_healing()) snapshots_.maintain(repair_.comparisons().is_open(), sleep_.now());
+    if (!context_.is_healing())
+      snapshots_.maintain(repair_.comparisons().is_open(), context_.clock.now());
     if (context_.has_failed()) return;
     upkeep_.tell_address();
     upkeep_.maintain_version();
@@ -273,7 +273,7 @@ void Replica::pump() try {
     if (!core_.has_ready()) break;
     // The answers of this turn must report on the members and the leader that it has brought.
     core_.decline_leadership(!upkeep_.may_lead());
-    core::Ready ready = core_.take_ready(sleep_.now());
+    core::Ready ready = core_.take_ready(context_.clock.now());
     // Checked before anything is sent or written, so that an error stays in this process.
     const auto violation = core::check_invariants(core_, previous_);
     RAFT_ASSERT(!violation, *violation);
@@ -325,7 +325,7 @@ void Replica::carry_out(core::Ready& ready) {
   for (const core::ReadGrant& grant : ready.reads) requests_.granted(grant);
   for (const core::SnapshotSend& wanted : ready.snapshot_to) {
     if (context_.is_healing()) {
-      core_.snapshot_failed(wanted.to, sleep_.now());
+      core_.snapshot_failed(wanted.to, context_.clock.now());
     } else {
       snapshots_.send(wanted);
     }
@@ -350,7 +350,7 @@ void Replica::persisted(std::uint64_t number, const Storage::Written& written) {
   if (context_.has_failed()) return;
   if (!written.result) return fail(written.result.error());
   if (written.took > Duration{0}) context_.counters.sync_us.record(microseconds(written.took));
-  core_.persisted(number, sleep_.now());
+  core_.persisted(number, context_.clock.now());
   context_.wake();
 }
 
@@ -370,10 +370,11 @@ void Replica::fetch(const core::LogFetch& wanted) {
         }
         if (!*entries) {
           if (!wanted.peer) return no_entries_to_apply(wanted, entries->error());
-          snapshots_.compaction().no_entries_to_send(wanted.peer, entries->error(), sleep_.now());
+          snapshots_.compaction().no_entries_to_send(wanted.peer, entries->error(),
+                                                     context_.clock.now());
         }
         core_.fetched(wanted, *entries ? *std::move(*entries) : std::vector<EntryPtr>{},
-                      sleep_.now());
+                      context_.clock.now());
         context_.wake();
       });
 }
@@ -384,12 +385,12 @@ void Replica::no_entries_to_apply(const core::LogFetch& wanted, const Error& err
   if (wanted.first != core_.handed_out().next()) return;  // A snapshot has taken their place.
   if (error.code != Errc::storage_full) return fail(error);
   fetch_again_ = wanted;
-  fetch_again_at_ = sleep_.now() + pause;
+  fetch_again_at_ = context_.clock.now() + pause;
 }
 
 void Replica::soft_state_changed(const core::SoftState& soft) {
   if (soft.leader != context_.told_leader) {
-    const Instant now = sleep_.now();
+    const Instant now = context_.clock.now();
     if (context_.told_leader)
       leader_lost_at_ = context_.told_leader == core_.id() ? now : core_.last_leader_contact();
     elected_in_ = leader_lost_at_ ? now - *leader_lost_at_ : Duration{0};

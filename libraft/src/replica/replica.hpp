@@ -170,7 +170,7 @@ class Replica final : lifecycle::MachineRunner::Listener {
   Versions versions_;
   Sleep sleep_;
   Requests requests_;
-  Forwarded forwarded_{context_, sleep_, requests_};
+  Forwarded forwarded_{context_, requests_};
   Snapshots snapshots_;
   StopPreparation stop_preparation_{context_, requests_, snapshots_};
   Repair repair_;

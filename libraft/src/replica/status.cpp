@@ -58,7 +58,7 @@ MemberState state_of(const std::optional<MemberHealth>& health) {
 
 Status Replica::status() const {
   Status status;
-  const Instant now = context_.ports.driver.now();
+  const Instant now = context_.clock.peek();
   const Instant awake_at = sleep_.since().value_or(now);
   status.is_asleep = is_asleep();
   status.failure = failure();
@@ -138,8 +138,7 @@ bool Replica::is_silent(const MemberStatus& member) const {
   if (!member.replication) return versions_.is_silent(member.id);
   // The time since the last contact stands still while a group sleeps. So a member that the leader
   // has given up is silent then, and does not cease to be when the group wakes.
-  const bool has_slept =
-      is_asleep() || context_.ports.driver.now() < core_.leader_state()->waking_until;
+  const bool has_slept = is_asleep() || context_.clock.peek() < core_.leader_state()->waking_until;
   return member.replication->since_contact > silent_after ||
          (has_slept && member.replication->is_overdue);
 }

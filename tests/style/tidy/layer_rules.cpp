@@ -165,7 +165,7 @@ std::optional<std::size_t> rank_in_replica(const fs::path& file) {
       {"ports", "budget", "peer_window", "serial_queue", "tuned_options", "error_texts"},
       {"machine"},
       {"lifecycle"},
-      {"context", "leader_clock", "versions"},
+      {"context", "clock", "leader_clock", "versions"},
       {"sleep"},
       {"requests"},
       {"snapshots"},
@@ -256,6 +256,9 @@ std::optional<std::string> why_not_line(const fs::path& file, const std::string&
       R"(\b(steady_clock|system_clock|high_resolution_clock|clock_gettime|gettimeofday)\b|)"
       R"(\bstd::(thread|jthread|mutex|rand|random_device|unordered_\w+)\b)");
   const std::string layer = layer_of(file);
+  if (layer == "replica" && line.find("context_.ports.driver.now()") != std::string::npos) {
+    return "the parts of a replica take the time from Context::clock";
+  }
   std::smatch match;
   if (!is_simulated(layer) || !std::regex_search(line, match, pattern)) return {};
   return layer + " must not use " + match.str();

@@ -121,6 +121,7 @@ TEST_CASE("the rules of the layers refuse what they should", "[tidy][layers]") {
 TEST_CASE("deterministic layers use no clock, thread or chance", "[tidy][layers]") {
   CHECK(why_not_line("libraft/src/core/core.cpp", "auto t = std::chrono::steady_clock::now();"));
   CHECK(why_not_line("libraft/src/replica/reads.cpp", "std::mutex mutex_;"));
+  CHECK(why_not_line("libraft/src/replica/status.cpp", "return context_.ports.driver.now();"));
   CHECK(why_not_line("libraft/sim/world/world.cpp", "std::unordered_map<int, int> m;"));
   CHECK_FALSE(why_not_line("libraft/src/transport/tcp/connection.cpp", "std::random_device seed;"));
   CHECK_FALSE(why_not_line("libraft/src/core/core.cpp", "Duration since{0};"));

@@ -10,7 +10,7 @@ namespace raft::replica {
 /// Once after each start, a member updates its address and attributes in the membership if they are
 /// outdated. If an operator changes them later, that change stays until the member's next start.
 void Upkeep::tell_address() {
-  const Instant now = sleep_.now();
+  const Instant now = context_.clock.now();
   if (is_address_told_ || now < no_address_before_ || !core_.leader_at_hand()) return;
   if (context_.self.address.empty() || committed_self() == nullptr) return;
   const Duration patience = 2 * context_.options.timing.election_timeout;
@@ -50,10 +50,10 @@ bool Upkeep::is_address_listed() const {
 
 void Upkeep::maintain_version() {
   const MembershipPtr membership = core_.membership().membership;
-  if (versions_.ask(*membership, sleep_.now())) context_.wake();
+  if (versions_.ask(*membership, context_.clock.now())) context_.wake();
   if (!context_.leads()) return;
   const ClusterVersion agreed = versions_.agreed(*membership);
-  if (agreed == membership->version || !core_.raise_version(agreed, sleep_.now())) return;
+  if (agreed == membership->version || !core_.raise_version(agreed, context_.clock.now())) return;
   RAFT_LOG(context_.ports.log, warning,
            "raising the cluster version from " + to_string(membership->version) + " to " +
                to_string(agreed) + ": earlier releases cannot run this cluster any more");
@@ -79,10 +79,11 @@ void Upkeep::follow_preference() {
   const auto ended = [this](const Result<void>& result) {
     preference_.step_ended(result.has_value());
   };
-  switch (preference_.next_step(core_.health().can_lead() && !context_.shortage(), sleep_.now())) {
+  switch (preference_.next_step(core_.health().can_lead() && !context_.shortage(),
+                                context_.clock.now())) {
     case Preference::Step::probe:
       requests_.read(ReadLevel::linearizable,
-                     sleep_.now() + context_.options.timing.election_timeout, {}, ended);
+                     context_.clock.now() + context_.options.timing.election_timeout, {}, ended);
       break;
     case Preference::Step::take_over:
       RAFT_LOG(context_.ports.log, info, "asking for leadership, as this node is preferred");

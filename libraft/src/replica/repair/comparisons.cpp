@@ -44,7 +44,7 @@ void Comparisons::begin(Capture capture, NodeId trusted) {
   Digest own(std::move(capture), integrity_.compare_bytes_per_second, context_.ports.worker,
              context_.ports.driver);
   Round& round =
-      round_.emplace(Round{index, std::move(members), std::move(own), context_.ports.driver.now()});
+      round_.emplace(Round{index, std::move(members), std::move(own), context_.clock.peek()});
   round.collected.trusted = trusted;
   round.collected.is_split = is_split(standing_);
   if (is_copy(standing_)) round.collected.copies.insert(core_.id());
@@ -282,7 +282,7 @@ void Comparisons::received(NodeId from, const DigestReply& reply) {
   const State state = round_->members->names(from, reply.instance) ? reply.state : State::absent;
   if (state == State::hashing) {
     const bool is_further = std::exchange(round_->hashed[from], reply.value) < reply.value;
-    if (is_further) round_->progress_at = context_.ports.driver.now();
+    if (is_further) round_->progress_at = context_.clock.peek();
     return;
   }
   CollectedDigests& collected = round_->collected;

@@ -43,7 +43,7 @@ Ticket Repair::trust_state(NodeId trusted, Done done) {
 }
 
 void Repair::ask_for_comparison() {
-  comparisons_.maintain(context_.ports.driver.now());
+  comparisons_.maintain(context_.clock.peek());
   for (const Ticket ticket : requests_.callers().all(Awaited::ruling)) {
     const Caller& caller = requests_.callers().at(ticket);
     comparisons_.want(Index{caller.event.number}.prev(), std::get<Wait>(caller.request).trusted);
@@ -102,7 +102,8 @@ void Repair::snapshot_ended(const core::SnapshotWanted& wanted, const Result<voi
   // this replica's state was marked as copied from a peer. Only a comparison can clear that mark.
   if (!context_.is_healing()) comparisons_.seek_confirmation();
   if (wanted.term == Term{}) {
-    if (context_.is_healing()) healer_.transfer_ended(wanted.snapshot, result, sleep_.now());
+    if (context_.is_healing())
+      healer_.transfer_ended(wanted.snapshot, result, context_.clock.now());
     return;
   }
   const EntryId last = wanted.snapshot.meta.last;
@@ -111,7 +112,7 @@ void Repair::snapshot_ended(const core::SnapshotWanted& wanted, const Result<voi
              "declined the snapshot at " + to_string(last) + " of node " + to_string(wanted.from) +
                  ": " + result.error().detail);
     snapshots_.declined(wanted.snapshot, result.error());
-    return core_.snapshot_received(wanted, false, sleep_.now());
+    return core_.snapshot_received(wanted, false, context_.clock.now());
   }
   const bool replaces =
       last.index > core_.commit() && !core_.is_leader() && !core_.log().matches(last);
@@ -131,7 +132,7 @@ void Repair::accept_received() {
   const core::SnapshotWanted wanted = *received_;
   received_.reset();
   snapshots_.received(wanted.snapshot);
-  core_.snapshot_received(wanted, true, sleep_.now());
+  core_.snapshot_received(wanted, true, context_.clock.now());
 }
 
 /// Ensures that a disputed state is backed up before a snapshot overwrites it. If the replicas'
@@ -223,7 +224,7 @@ std::optional<Error> Repair::refusal_without_state() const {
 
 void Repair::received(NodeId from, const HealReply& reply) {
   if (!context_.machine.state().needs_snapshot()) return;
-  if (healer_.received(from, reply, sleep_.now()) && snapshots_.receiver().is_idle()) {
+  if (healer_.received(from, reply, context_.clock.now()) && snapshots_.receiver().is_idle()) {
     fetch_snapshot({from, {}, {}, reply.snapshot.value()});
   }
 }
@@ -263,7 +264,7 @@ std::optional<HealReply> Repair::help_to_heal(NodeId peer, const HealRequest& re
     return HealReply{};
   }
   if (const char* const unconfirmed = comparisons_.unconfirmed().why) {
-    if (sleep_.now() >= comparisons_.unconfirmed().rests_until)
+    if (context_.clock.now() >= comparisons_.unconfirmed().rests_until)
       comparisons_.want(comparisons_.ended());
     return refuse(unconfirmed);
   }

@@ -14,10 +14,8 @@ namespace raft::replica {
 
 class Repair {
  public:
-  Repair(Context& context, Sleep& sleep, Requests& requests, Snapshots& snapshots,
-         StateStanding standing)
+  Repair(Context& context, Requests& requests, Snapshots& snapshots, StateStanding standing)
       : context_(context),
-        sleep_(sleep),
         requests_(requests),
         snapshots_(snapshots),
         comparisons_(context, standing) {}
@@ -59,7 +57,6 @@ class Repair {
 
   Context& context_;
   core::Core& core_ = context_.core;
-  Sleep& sleep_;
   Requests& requests_;
   Snapshots& snapshots_;
   Comparisons comparisons_;

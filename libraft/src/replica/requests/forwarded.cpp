@@ -23,7 +23,7 @@ Instant deadline_in(const Expiry& expiry, Instant now) {
 /// Starts a forwarded request, or fails it if `expiry` has passed or is from another term. Returns
 /// whether the request is still pending.
 bool Forwarded::start_forwarded(NodeId from, Request request, AnyDone done, const Expiry& expiry) {
-  if (has_expired(expiry, core_.term(), sleep_.now())) {
+  if (has_expired(expiry, core_.term(), context_.clock.now())) {
     const Error late{Errc::timed_out, "it reached the leader after its deadline"};
     requests_.complete(std::move(done),
                        expiry.term == core_.term() ? late : requests_.not_leading());
@@ -32,7 +32,7 @@ bool Forwarded::start_forwarded(NodeId from, Request request, AnyDone done, cons
   // Allow the request at least `default_deadline`, because `expiry` understates the caller's
   // deadline. The follower computed `expiry` from an estimate of the leader's clock, and that
   // estimate lags by the network delay.
-  const Instant now = sleep_.last_look();
+  const Instant now = context_.clock.last_reading();
   const Instant deadline = std::max(now + default_deadline, deadline_in(expiry, now));
   const Ticket ticket = requests_.start({std::move(request), std::move(done), deadline, from});
   return requests_.callers().is_pending(ticket);
@@ -59,7 +59,7 @@ void Forwarded::received(NodeId from, ProposeRequest request) {
   //
   // Check for overload first. A broken chain is reported as `dropped`, which makes the follower
   // resend the command, and resending would add to the overload.
-  const Instant now = sleep_.now();
+  const Instant now = context_.clock.now();
   if (context_.leads() && !has_expired(request.expiry, core_.term(), now)) {
     if (std::optional<Error> busy = requests_.overload(deadline_in(request.expiry, now))) {
       if (request.chain != 0) broken_chains_[from] = request.chain;

@@ -11,8 +11,7 @@ namespace raft::replica {
 
 class Forwarded {
  public:
-  Forwarded(Context& context, Sleep& sleep, Requests& requests)
-      : context_(context), sleep_(sleep), requests_(requests) {}
+  Forwarded(Context& context, Requests& requests) : context_(context), requests_(requests) {}
 
   void received(NodeId from, ProposeRequest request);
   void received(NodeId from, const ReadRequest& request);
@@ -26,7 +25,6 @@ class Forwarded {
 
   Context& context_;
   const core::Core& core_ = context_.core;
-  Sleep& sleep_;
   Requests& requests_;
   /// For each peer, the id of the last chain in which a command was refused. A chain is a sequence
   /// of proposals that must stay in order. Once one is refused, the rest of the chain is refused

@@ -73,7 +73,7 @@ bool is_handed_over(const Caller& caller, NodeId leader) {
 void Requests::ask_leader() {
   if (!callers_.waiting_for({Awaited::leader})) return;
   const NodeId leader = core_.leader_at_hand();
-  if (!leader || sleep_.now() < ask_again_at_) return;
+  if (!leader || context_.clock.now() < ask_again_at_) return;
   if (core_.is_leader() && (core_.leader_state()->transfer || context_.is_healing())) return;
   std::vector<Ticket> readers;
   ReadRequest question{{}, true};
@@ -95,9 +95,9 @@ void Requests::ask_leader() {
     } else if (const auto* read = std::get_if<Read>(&caller.request)) {
       readers.push_back(ticket);
       question.lease = question.lease && read->lease;
-    } else if (is_short_of_time(caller, core_, sleep_.last_look())) {
+    } else if (is_short_of_time(caller, core_, context_.clock.last_reading())) {
       answer(ticket, Error{Errc::busy, "too little time is left to ask the leader again"});
-    } else if (!rests(caller, core_, sleep_.last_look()) &&
+    } else if (!rests(caller, core_, context_.clock.last_reading()) &&
                context_.ports.transport.has_room(leader)) {
       pass_on(ticket, leader);
     }
@@ -141,7 +141,7 @@ void Requests::wait_for_answer(Ticket ticket, NodeId leader) {
   caller.asked_node = leader;
   caller.asked_in = core_.term();
   caller.answer_due = never;
-  caller.sent = sleep_.last_look();
+  caller.sent = context_.clock.last_reading();
   callers_.wait_for(ticket, {Awaited::answer, last_question_});
 }
 
@@ -162,7 +162,7 @@ void Requests::received(NodeId from, ProposeReply reply) {
   const auto ticket = answered_by<Proposal>(from, reply.id);
   if (!ticket) return;
   Caller& caller = callers_.at(*ticket);
-  caller.round_trip = sleep_.last_look() - caller.sent;
+  caller.round_trip = context_.clock.last_reading() - caller.sent;
   const auto error = static_cast<Errc>(reply.error);
   // The command has had its turn in the log, so another attempt could pass later commands.
   if (reply.cause == Cause::sessions_full) return answer(*ticket, no_room_for_session());
@@ -172,7 +172,8 @@ void Requests::received(NodeId from, ProposeReply reply) {
   }
   // A caller asks again if it has yet to learn what became of an earlier attempt, or if it has time
   // left and so was judged by an old reading of the leader's clock.
-  const bool has_time = caller.deadline > sleep_.last_look() + context_.options.timing.heartbeat;
+  const bool has_time =
+      caller.deadline > context_.clock.last_reading() + context_.options.timing.heartbeat;
   if ((error == Errc::busy && caller.may_be_applied) ||
       (error == Errc::timed_out && (has_time || caller.may_be_applied))) {
     return refused(*ticket, {Errc::not_leader, {}});
@@ -187,7 +188,7 @@ void Requests::received(NodeId from, ProposeReply reply) {
   }
   if (reply.error != 0) return refused(*ticket, {error, {}, reply.cause});
   if (reply.entry.index == Index{}) {
-    ask_again_at_ = sleep_.now() + context_.options.timing.heartbeat;
+    ask_again_at_ = context_.clock.now() + context_.options.timing.heartbeat;
     return lost(*ticket, "the leader has lost the reply, or had no room to send it");
   }
   answer(*ticket, Applied{std::move(reply.reply), reply.entry});
@@ -222,7 +223,7 @@ void Requests::refused(Ticket ticket, Error error) {
   if (caller.from || !may_pass) return answer(ticket, std::move(error));
   if (awaits_member) change->objection = std::move(error);
   if (change != nullptr && change->objection &&
-      (context_.is_stopping() || sleep_.now() + last_answer_wait >= caller.deadline)) {
+      (context_.is_stopping() || context_.clock.now() + last_answer_wait >= caller.deadline)) {
     return answer(ticket, *change->objection);
   }
   if (bound_term(caller) != Term{}) return answer(ticket, Errc::not_leader);
@@ -232,7 +233,7 @@ void Requests::refused(Ticket ticket, Error error) {
     }
     // A change may wait for long, and holds up no other request.
     (change != nullptr ? change->again_at : ask_again_at_) =
-        sleep_.now() + context_.options.timing.heartbeat;
+        context_.clock.now() + context_.options.timing.heartbeat;
   }
   wait_for_leader(ticket);
 }
@@ -293,7 +294,7 @@ void Requests::leave_former_leaders() {
   const auto oldest = callers_.waiting_up_to({Awaited::answer, last_question_});
   if (!oldest || !is_former(*oldest)) return;
   follow_term();
-  const Instant now = sleep_.last_look();
+  const Instant now = context_.clock.last_reading();
   const Duration wait_max = former_leader_wait_max * context_.options.timing.election_timeout;
   const bool is_due = leader && now >= refusals_due_;
   // A backlog delays the former leader's answers as much as it delays this node's machine.

@@ -59,7 +59,8 @@ Requests::Requests(Context& context, const Versions& versions, Sleep& sleep, Ref
 // --- the start ---
 
 Ticket Requests::ask(Request request, AnyDone done, NodeId from) {
-  return start({std::move(request), std::move(done), sleep_.now() + default_deadline, from});
+  return start(
+      {std::move(request), std::move(done), context_.clock.now() + default_deadline, from});
 }
 
 Ticket Requests::read(ReadLevel level, Instant deadline, Read::Function function, Done done) {
@@ -105,7 +106,7 @@ bool Requests::may_begin_at_once(const Caller& caller) {
 void Requests::follow_term() {
   if (std::exchange(chain_term_, core_.term()) == core_.term()) return;
   callers_.end_chain();
-  refusals_due_ = sleep_.last_look() + 2 * context_.options.timing.heartbeat;
+  refusals_due_ = context_.clock.last_reading() + 2 * context_.options.timing.heartbeat;
 }
 
 /// See Callers. An entry that is committed keeps its place, however long the machine takes.
@@ -247,7 +248,7 @@ std::optional<Error> Requests::overload(Instant deadline) {
   }
   // A machine that waits for space needs the commands that free some.
   if (context_.machine.state().shortage() != nullptr) return std::nullopt;
-  const Instant now = sleep_.last_look();
+  const Instant now = context_.clock.last_reading();
   // The core does not count the time of a read or a capture.
   const Instant held_since =
       std::min(core_.applying_since().value_or(now), context_.machine.job_begun().value_or(now));
@@ -278,7 +279,8 @@ void Requests::begin(Ticket ticket, Proposal& proposal) {
     std::optional<Error> busy = overload(caller.deadline);
     if (busy) return answer(ticket, *std::move(busy));
   }
-  const Result<EntryId> entry = core_.propose(std::exchange(proposal.command, {}), sleep_.now());
+  const Result<EntryId> entry =
+      core_.propose(std::exchange(proposal.command, {}), context_.clock.now());
   if (!entry) return answer(ticket, entry.error());
   proposal.entry = core_.log().entry(entry->index);
   callers_.wait_for(ticket, {Awaited::entry, entry->index.value});
@@ -286,7 +288,7 @@ void Requests::begin(Ticket ticket, Proposal& proposal) {
 
 void Requests::begin(Ticket ticket, Read& read) {
   const NodeId asker = callers_.at(ticket).from;
-  const Instant now = sleep_.now();
+  const Instant now = context_.clock.now();
   deadlines_.look(now);
   const Result<std::uint64_t> asked = core_.request_read(read.lease, now, asker);
   if (!asked) return refused(ticket, asked.error());
@@ -298,11 +300,11 @@ void Requests::begin(Ticket ticket, Change& change) {
   if (!change.what.expected_index && !core_.change_is_possible())
     return refused(ticket, {Errc::transferring, {}});
   const Index last = core_.log().last_index();
-  const Result<EntryId> entry = core_.change_membership(change.what, sleep_.now());
+  const Result<EntryId> entry = core_.change_membership(change.what, context_.clock.now());
   if (!entry) return refused(ticket, entry.error());
   // The membership is already as the change wants it, unless this node has been deposed. An empty
   // entry finds that out.
-  if (entry->index <= last) core_.record_time(sleep_.now());
+  if (entry->index <= last) core_.record_time(context_.clock.now());
   if (core_.log().last_index() == last) return refused(ticket, {Errc::transferring, {}});
   const Index awaited = entry->index <= last ? core_.log().last_index() : entry->index;
   change.term = core_.term();
@@ -310,7 +312,7 @@ void Requests::begin(Ticket ticket, Change& change) {
 }
 
 void Requests::begin(Ticket ticket, Transfer& transfer) {
-  const Instant now = sleep_.now();
+  const Instant now = context_.clock.now();
   // If no voter can measure the outage that may follow, the log's clock continues from this entry.
   if (context_.is_stopping() && core_.has_space() && !context_.shortage()) core_.record_time(now);
   const Result<NodeId> successor = core_.transfer_leadership(transfer.target, now);
@@ -379,7 +381,7 @@ void Requests::membership_applied() {
 void Requests::job_took(const std::vector<EntryPtr>& entries, Duration took) {
   const auto commands = std::ranges::count_if(
       entries, [](const EntryPtr& entry) { return entry->command() != nullptr; });
-  overload_.applied(static_cast<std::size_t>(commands), took, sleep_.last_look());
+  overload_.applied(static_cast<std::size_t>(commands), took, context_.clock.last_reading());
 }
 
 void Requests::commit_advanced() {
@@ -486,13 +488,13 @@ void Requests::cancel(Ticket ticket) {
       change != nullptr && change->objection) {
     if (caller->event.what == Awaited::leader) return answer(ticket, *change->objection);
     // The leader will probably refuse this attempt too, which tells more than unknown_outcome.
-    return callers_.hurry(ticket, sleep_.now() + last_answer_wait);
+    return callers_.hurry(ticket, context_.clock.now() + last_answer_wait);
   }
   give_up(ticket, overdue(*caller, core_, {Errc::timed_out, "cancelled", Cause::cancelled}));
 }
 
 void Requests::expire() {
-  const Instant now = sleep_.now();
+  const Instant now = context_.clock.now();
   while (const auto ticket = callers_.due(now)) {
     const Caller& caller = callers_.at(*ticket);
     give_up(*ticket,
@@ -551,7 +553,8 @@ void Requests::answer(Ticket ticket, Result<Applied>&& result) {
   if (std::holds_alternative<Proposal>(caller.request)) {
     Counters& counters = context_.counters;
     ++counters.proposals[result ? 0 : static_cast<std::size_t>(result.code())];
-    if (result) counters.propose_to_applied_us.record(microseconds(sleep_.now() - caller.asked));
+    if (result)
+      counters.propose_to_applied_us.record(microseconds(context_.clock.now() - caller.asked));
     // Without an error and an entry, the node that has forwarded it may ask the next leader.
     if (!result && caller.from && caller.may_be_applied) result = Applied{};
   }

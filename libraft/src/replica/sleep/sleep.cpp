@@ -8,18 +8,6 @@
 
 namespace raft::replica {
 
-/// Returns the current time, and detects whether the process was suspended. An awake group calls
-/// this at least once per tick, so a longer gap indicates a suspension. The gap is reported to the
-/// core, which would otherwise conclude that its peers have been silent.
-Instant Sleep::now() {
-  if (asleep_since_) return context_.ports.driver.now();
-  const Duration usual = context_.options.timing.tick + context_.options.timing.heartbeat;
-  const Instant now = context_.ports.driver.now();
-  const Duration gap = now - std::exchange(looked_at_clock_, now);
-  if (gap > usual) core_.stood_still(gap - usual);
-  return now;
-}
-
 /// Whether the leader may put the group to sleep. Each responsive peer must have the whole log. Its
 /// node must also be sending the heartbeats that all groups share, which continue during sleep.
 ///
@@ -57,24 +45,23 @@ bool Sleep::may_peers_sleep(Instant now) const {
 
 bool Sleep::has_given_up(NodeId peer) const {
   const core::Leader* const leader = core_.leader_state();
-  if (!asleep_since_ || leader == nullptr) return false;
+  if (!since() || leader == nullptr) return false;
   const auto known = leader->peers.find(peer);
-  return known != leader->peers.end() &&
-         is_gone(known->second, context_.options.timing, *asleep_since_);
+  return known != leader->peers.end() && is_gone(known->second, context_.options.timing, *since());
 }
 
 bool Sleep::has_outdated_health(Instant now) const {
   const core::Leader* const leader = core_.leader_state();
   const Timing& timing = context_.options.timing;
-  if (!asleep_since_ || leader == nullptr ||
-      now - *asleep_since_ < core::Pace::median_counts_for * timing.election_timeout) {
+  if (!since() || leader == nullptr ||
+      now - *since() < core::Pace::median_counts_for * timing.election_timeout) {
     return false;
   }
   const auto is_slow = [&](const Health& health) {
     return core::is_much_slower(health.sync_time + health.apply_delay, {}, timing.election_timeout);
   };
   return is_slow(core_.health()) || std::ranges::any_of(leader->peers, [&](const auto& item) {
-           return !is_gone(item.second, timing, *asleep_since_) && is_slow(item.second.health);
+           return !is_gone(item.second, timing, *since()) && is_slow(item.second.health);
          });
 }
 
@@ -86,8 +73,8 @@ void Sleep::received(NodeId from, const SleepRequest& request) {
 }
 
 void Sleep::sleep_if_idle() {
-  if (context_.has_failed() || asleep_since_) return;
-  const Instant now = looked_at_clock_;
+  if (context_.has_failed() || since()) return;
+  const Instant now = context_.clock.last_reading();
   if (!core_.is_leader()) {
     const std::optional<SleepRequest> asked = std::exchange(sleep_asked_, std::nullopt);
     const NodeId leader = core_.leader_at_hand();
@@ -95,7 +82,7 @@ void Sleep::sleep_if_idle() {
     const std::optional<LastHeartbeat> heard = context_.ports.driver.last_heartbeat(leader);
     const bool knows_leader = heard && !heard->is_silent && versions_.priority_of(leader);
     if (asked->last == core_.commit() && knows_leader && is_quiet_(now)) {
-      asleep_since_ = now;
+      context_.clock.pause(now);
     } else {
       context_.send(leader, WakeRequest{});
     }
@@ -113,7 +100,7 @@ void Sleep::sleep_if_idle() {
       !context_.ports.driver.shares_heartbeats())
     return;
   if (!is_quiet_(now) || !may_peers_sleep(now)) return;
-  asleep_since_ = now;
+  context_.clock.pause(now);
   const SleepRequest request{core_.term(), core_.commit()};
   for (const auto& [id, peer] : core_.leader_state()->peers) {
     if (context_.connected.contains(id) && !is_gone(peer, context_.options.timing, now))
@@ -124,9 +111,9 @@ void Sleep::sleep_if_idle() {
 /// Wakes the replica, and resumes its timers where they stopped. A follower's election timer counts
 /// from the last node-level heartbeat of the leader.
 void Sleep::wake_up(NodeId by) {
-  const std::optional<Instant> since = std::exchange(asleep_since_, std::nullopt);
+  const std::optional<Instant> since = context_.clock.paused_since();
   if (!since) return;
-  const Instant now = busy_at_ = looked_at_clock_ = context_.ports.driver.now();
+  const Instant now = busy_at_ = context_.clock.resume();
   if (const core::Leader* leader = core_.leader_state()) {
     core_.stood_still(now - *since);
     for (const auto& [id, peer] : leader->peers) to_wake_.push_back(id);

@@ -1,5 +1,5 @@
 // Puts an idle group to sleep: the replica's timers pause, and node-level heartbeats replace the
-// group's own. The timers also pause while the process is suspended.
+// group's own.
 #pragma once
 
 #include <cstdint>
@@ -20,12 +20,8 @@ class Sleep {
   Sleep(Context& context, const Versions& versions, IsQuiet is_quiet)
       : context_(context), versions_(versions), is_quiet_(std::move(is_quiet)) {}
 
-  /// Returns the current time. Every timestamp that is passed to the core comes from here.
-  Instant now();
-  /// Returns the most recent time that now() returned while the replica was awake.
-  Instant last_look() const { return looked_at_clock_; }
   /// Returns when the replica fell asleep, or nothing if it is awake.
-  const std::optional<Instant>& since() const { return asleep_since_; }
+  const std::optional<Instant>& since() const { return context_.clock.paused_since(); }
 
   /// Whether the peer was unresponsive when this leader fell asleep. Any message from such a peer
   /// must wake the leader.
@@ -39,8 +35,8 @@ class Sleep {
   /// Wakes this replica. A leader then wakes its peers, and a follower its leader. The peer `by` is
   /// left out, because it is already awake.
   void wake_up(NodeId by = {});
-  /// Notes a request, which keeps the group awake for a while. Returns now().
-  Instant request_arrived() { return busy_at_ = now(); }
+  /// Notes a request, which keeps the group awake for a while. Returns the current time.
+  Instant request_arrived() { return busy_at_ = context_.clock.now(); }
   void received(NodeId from, const SleepRequest& request);
   /// Discards the leader's pending SleepRequest. Called when a later message makes it obsolete.
   void forget_request() { sleep_asked_.reset(); }
@@ -58,8 +54,6 @@ class Sleep {
   const Versions& versions_;
   const IsQuiet is_quiet_;
 
-  Instant looked_at_clock_ = core_.now();
-  std::optional<Instant> asleep_since_;
   /// The leader's request to sleep, if one has arrived in this event loop iteration.
   std::optional<SleepRequest> sleep_asked_;
   std::vector<NodeId> to_wake_;

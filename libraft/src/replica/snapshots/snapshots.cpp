@@ -166,7 +166,7 @@ void Snapshots::applied(const Entry& entry) {
 // The machine is captured between two applies, which is quick. The file is written beside later
 // ones. During a restore no capture comes: peers and callers that wait get the restored snapshot.
 void Snapshots::start(std::uint64_t bytes_max) {
-  if (!is_taking()) started_at_ = context_.ports.driver.now();
+  if (!is_taking()) started_at_ = context_.clock.peek();
   bytes_max_ = bytes_max;
   if (!writing_) context_.machine.handle(lifecycle::CaptureAsked{});
 }
@@ -207,7 +207,7 @@ void Snapshots::stop_writing() {
 void Snapshots::write_on() {
   if (writing_->writer)
     retries_.wrote(context_.ports.storage.time_to_write(writing_->writer->bytes_written()),
-                   started_at_, context_.ports.driver.now());
+                   started_at_, context_.clock.peek());
   const std::uint64_t bytes_max = bytes_max_.value_or(storage::plenty_bytes);
   if (writing_->exceeds(bytes_max)) {
     RAFT_LOG(context_.ports.log, info,
@@ -238,11 +238,11 @@ void Snapshots::write_on() {
         if (!*written) return no_snapshot(written->error());
         const SnapshotInfo& file = ***written;
         ++context_.counters.snapshots_taken;
-        last_took_ = context_.ports.driver.now() - started_at_;
+        last_took_ = context_.clock.peek() - started_at_;
         applied_for_ -= std::exchange(captured_for_, {});
         compaction_.share().wrote(file.bytes);
         retries_.wrote(context_.ports.storage.time_to_write(file.bytes), started_at_,
-                       context_.ports.driver.now());
+                       context_.clock.peek());
         RAFT_LOG(context_.ports.log, info,
                  "snapshot at " + to_string(file.meta.last) + ", " + std::to_string(file.bytes) +
                      " bytes");
@@ -265,7 +265,7 @@ void Snapshots::no_snapshot(const Error& error) {
   bytes_max_.reset();
   failure_ = error;
   pause_ = lifecycle::longer(pause_);
-  no_start_before_ = context_.ports.driver.now() + pause_;
+  no_start_before_ = context_.clock.peek() + pause_;
   RAFT_LOG(context_.ports.log, error, "cannot write a snapshot: " + error.detail);
   tell_callers(error, core_.applied_index());
   sender_.have_none();
@@ -347,7 +347,7 @@ void Snapshots::send(const core::SnapshotSend& request) {
   } else if (!sender_.send(request)) {
     if (is_taking() || may_write_for(request.to)) return start();
     sender_.stop(request.to);
-    context_.core.snapshot_failed(request.to, context_.ports.driver.now());
+    context_.core.snapshot_failed(request.to, context_.clock.peek());
   }
 }
 
@@ -355,7 +355,7 @@ bool Snapshots::may_write_for(NodeId peer) {
   const core::Leader* const leader = core_.leader_state();
   return leader != nullptr && leader->peers.contains(peer) &&
          retries_.admit(core_, peer, leader->peers.at(peer), context_.ports.storage.space().free,
-                        context_.ports.driver.now());
+                        context_.clock.peek());
 }
 
 std::string Snapshots::stuck_peers() const {
@@ -402,7 +402,7 @@ bool Snapshots::may_refresh() {
   // The capture of each group may be a copy of its state.
   constexpr std::uint64_t groups_max = 4;
   const Timing& timing = context_.options.timing;
-  const Instant now = context_.ports.driver.now();
+  const Instant now = context_.clock.peek();
   if (is_taking()) return bytes_max_ == storage::plenty_bytes && !is_overdue(now);
   if (!capture_took_ || context_.ports.driver.budgets().early_writes.claims() >= groups_max) {
     return false;
@@ -442,8 +442,7 @@ void Snapshots::look_for_room(Instant now) {
   auto fits = std::make_shared<bool>();
   context_.files_queue.run([this, fits, file] { *fits = context_.ports.files.has_room_for(file); },
                            [this, fits] {
-                             look_for_room_at_ =
-                                 context_.ports.driver.now() + std::chrono::seconds(1);
+                             look_for_room_at_ = context_.clock.peek() + std::chrono::seconds(1);
                              if (*fits) context_.unfit_snapshot.reset();
                            });
 }
@@ -466,7 +465,7 @@ void Snapshots::transfer_failed() {
 }
 
 void Snapshots::verify_newest() {
-  const Instant now = context_.ports.driver.now();
+  const Instant now = context_.clock.peek();
   if (!newest_ || now < no_verifying_before_) return;
   read_when_verified_ = sender_.bytes_read();
   no_verifying_before_ = now + verify_pause;

@@ -80,7 +80,7 @@ class Snapshots {
   /// Whether no snapshot is being written, sent or received, and none is waiting to be removed.
   bool is_idle() const;
   /// Whether a snapshot may start. False during the backoff after failing to write one.
-  bool may_start() const { return context_.ports.driver.now() >= no_start_before_; }
+  bool may_start() const { return context_.clock.peek() >= no_start_before_; }
   /// True from start() until the snapshot is complete or aborted.
   bool is_taking() const { return bytes_max_.has_value(); }
   /// Whether a snapshot may be taken before it is due, to free disk space. False while another is

@@ -17,7 +17,7 @@ Ticket StopPreparation::start(Duration budget, Done done) {
     --context_.stop_preparations;
     done(std::move(result));
   };
-  Caller caller{TakeSnapshot{}, Done(std::move(ended)), after(context_.ports.driver.now(), budget)};
+  Caller caller{TakeSnapshot{}, Done(std::move(ended)), after(context_.clock.peek(), budget)};
   // No snapshot reaches this index, so none starts before the leadership has been handed over.
   caller.event = {Awaited::snapshot, std::numeric_limits<std::uint64_t>::max()};
   const Ticket ticket = requests_.start(std::move(caller));
@@ -49,7 +49,7 @@ bool StopPreparation::reserve_space() {
   if (context_.shortage() || share.is_disk_short() || !snapshots_.may_start()) return false;
   const std::uint64_t most = snapshots_.newest_bytes() + snapshots_.log_bytes();
   return snapshots_.is_taking() ||
-         share.begin_write(most - 1, most, context_.ports.driver.now()).has_value();
+         share.begin_write(most - 1, most, context_.clock.peek()).has_value();
 }
 
 /// A snapshot that is under way will do, although it covers less.
