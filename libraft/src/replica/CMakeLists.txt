@@ -4,7 +4,8 @@ raft_layer(replica TOGETHER SOURCES
   bootstrap/admission.cpp bootstrap/beginning.cpp bootstrap/bootstrap.cpp bootstrap/founding.cpp
   bootstrap/member_search.cpp bootstrap/prior_state.cpp bootstrap/recovery.cpp
   bootstrap/start_context.cpp
-  host/copy_mark.cpp host/erasure.cpp host/gatekeeper.cpp host/host.cpp
+  host/copy_mark.cpp host/erasure.cpp host/gatekeeper.cpp host/handshakes.cpp host/host.cpp
+  host/hosted_group.cpp host/messages.cpp host/peers.cpp
   lifecycle/first_state.cpp lifecycle/group_phase.cpp lifecycle/machine_runner.cpp
   lifecycle/machine_state.cpp
   machine/backup.cpp machine/machine.cpp machine/sessions.cpp machine/skipped_commands.cpp
