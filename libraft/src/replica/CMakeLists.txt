@@ -17,6 +17,7 @@ raft_layer(replica TOGETHER SOURCES
   requests/overload.cpp requests/requests.cpp requests/results.cpp requests/waiting.cpp
   sleep/node_heartbeats.cpp sleep/sleep.cpp
   snapshots/compaction.cpp snapshots/disk_share.cpp snapshots/log_sizes.cpp
-  snapshots/snapshot_receiver.cpp snapshots/snapshot_sender.cpp snapshots/snapshots.cpp
-  snapshots/stop_preparation.cpp
+  snapshots/snapshot_inventory.cpp snapshots/snapshot_offers.cpp snapshots/snapshot_receiver.cpp
+  snapshots/snapshot_schedule.cpp snapshots/snapshot_sender.cpp snapshots/snapshot_writing.cpp
+  snapshots/snapshots.cpp snapshots/stop_preparation.cpp
   USES raft_core raft_storage)
