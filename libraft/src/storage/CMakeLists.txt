@@ -43,10 +43,14 @@ raft_layer(rocks TOGETHER
     ../map/rocks/disk_map.cpp
     ../map/rocks/gaps.cpp
     ../map/rocks/map_database.cpp
+    ../map/rocks/map_files.cpp
     ../map/rocks/map_folder.cpp
+    ../map/rocks/map_options.cpp
+    ../map/rocks/map_scan.cpp
     ../map/rocks/rocks_splitter.cpp
     ../map/rocks/rocks_tables.cpp
     ../map/rocks/space_reclaimer.cpp
+    ../map/rocks/staged_changes.cpp
   USES raft_storage raft_util libraft::rocksdb Threads::Threads)
 # g++ takes a file that is read with others for a header, whose classes must not keep local types.
 set_source_files_properties(rocks/manifest_summary.cpp rocks/rocks_engine.cpp

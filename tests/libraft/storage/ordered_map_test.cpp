@@ -11,6 +11,7 @@
 #include <rocksdb/perf_context.h>
 
 #include "map/rocks/map_database.hpp"
+#include "map/rocks/map_scan.hpp"
 #include "random.hpp"
 #include "temporary_folder.hpp"
 

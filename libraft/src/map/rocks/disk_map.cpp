@@ -19,6 +19,7 @@
 #include <libraft/ordered_map.hpp>
 #include "map/btree/limits.hpp"
 #include "map/rocks/map_database.hpp"
+#include "map/rocks/map_scan.hpp"
 #include "map/rocks/rocks_tables.hpp"
 #include "map/rocks/space_reclaimer.hpp"
 #include "util/shared_mutex.hpp"

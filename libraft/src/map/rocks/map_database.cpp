@@ -10,20 +10,17 @@
 #include <thread>
 #include <utility>
 
-#include <rocksdb/cache.h>
 #include <rocksdb/convenience.h>
-#include <rocksdb/filter_policy.h>
 #include <rocksdb/listener.h>
-#include <rocksdb/table.h>
-#include <rocksdb/utilities/table_properties_collectors.h>
 
 #include <libraft/bytes.hpp>
+#include "map/rocks/map_files.hpp"
 #include "map/rocks/map_folder.hpp"
+#include "map/rocks/map_options.hpp"
 #include "map/rocks/rocks_splitter.hpp"
 #include "storage/disk_space.hpp"
 #include "storage/posix.hpp"
 #include "storage/rocks/posix_files.hpp"
-#include "storage/rocks/rocks_iterator.hpp"
 #include "storage/rocks/wal_tail.hpp"
 
 namespace raft::storage {
@@ -95,108 +92,7 @@ class FlushListener final : public rocksdb::EventListener {
 
 namespace {
 
-using rocksdb::IODebugContext;
-using rocksdb::IOOptions;
-using rocksdb::IOStatus;
-
 constexpr std::uint64_t deleted_per_second = std::uint64_t{128} << 20;
-
-// RocksDB repeats a flush or compaction by itself only after "no space" or an error that is marked
-// as retryable. A quota or a lack of memory or descriptors would be fatal.
-IOStatus marked(IOStatus status) {
-  if (status.ok()) return status;
-  const std::string text = status.ToString();
-  if (storage_error(text).code != Errc::storage_full) return status;
-  if (!status.IsNoSpace() && !names_error(status, EMFILE)) status = IOStatus::NoSpace(text);
-  status.SetRetryable(true);
-  return status;
-}
-
-// A failed sync may be a shortage here, unlike in the log: RocksDB abandons that table or manifest
-// and writes a new one.
-class PatientWritableFile final : public rocksdb::FSWritableFileOwnerWrapper {
- public:
-  using FSWritableFileOwnerWrapper::FSWritableFileOwnerWrapper;
-
-  IOStatus Append(const rocksdb::Slice& data, const IOOptions& options,
-                  IODebugContext* context) override {
-    return marked(target()->Append(data, options, context));
-  }
-  IOStatus Append(const rocksdb::Slice& data, const IOOptions& options,
-                  const rocksdb::DataVerificationInfo& info, IODebugContext* context) override {
-    return marked(target()->Append(data, options, info, context));
-  }
-  IOStatus RangeSync(std::uint64_t offset, std::uint64_t bytes, const IOOptions& options,
-                     IODebugContext* context) override {
-    return marked(target()->RangeSync(offset, bytes, options, context));
-  }
-  IOStatus Sync(const IOOptions& options, IODebugContext* context) override {
-    return marked(target()->Sync(options, context));
-  }
-  IOStatus Fsync(const IOOptions& options, IODebugContext* context) override {
-    return marked(target()->Fsync(options, context));
-  }
-  IOStatus Close(const IOOptions& options, IODebugContext* context) override {
-    return marked(target()->Close(options, context));
-  }
-};
-
-class PatientTable final : public rocksdb::FSRandomAccessFileOwnerWrapper {
- public:
-  using FSRandomAccessFileOwnerWrapper::FSRandomAccessFileOwnerWrapper;
-
-  IOStatus Read(std::uint64_t offset, std::size_t bytes, const IOOptions& options,
-                rocksdb::Slice* result, char* scratch, IODebugContext* context) const override {
-    return marked(target()->Read(offset, bytes, options, result, scratch, context));
-  }
-};
-
-class PatientFolder final : public rocksdb::FSDirectoryWrapper {
- public:
-  using FSDirectoryWrapper::FSDirectoryWrapper;
-
-  IOStatus Fsync(const IOOptions& options, IODebugContext* context) override {
-    return marked(FSDirectoryWrapper::Fsync(options, context));
-  }
-  IOStatus FsyncWithDirOptions(const IOOptions& options, IODebugContext* context,
-                               const rocksdb::DirFsyncOptions& reason) override {
-    return marked(FSDirectoryWrapper::FsyncWithDirOptions(options, context, reason));
-  }
-};
-
-// Marks the shortages of the calls that flushes, compactions and the manifest make.
-class PatientFiles final : public rocksdb::FileSystemWrapper {
- public:
-  using FileSystemWrapper::FileSystemWrapper;
-  const char* Name() const override { return "PatientFiles"; }
-
-  IOStatus NewWritableFile(const std::string& name, const rocksdb::FileOptions& options,
-                           std::unique_ptr<rocksdb::FSWritableFile>* file,
-                           IODebugContext* context) override {
-    return wrap<PatientWritableFile>(target()->NewWritableFile(name, options, file, context), file);
-  }
-  IOStatus NewRandomAccessFile(const std::string& name, const rocksdb::FileOptions& options,
-                               std::unique_ptr<rocksdb::FSRandomAccessFile>* file,
-                               IODebugContext* context) override {
-    return wrap<PatientTable>(target()->NewRandomAccessFile(name, options, file, context), file);
-  }
-  IOStatus NewDirectory(const std::string& name, const IOOptions& options,
-                        std::unique_ptr<rocksdb::FSDirectory>* folder,
-                        IODebugContext* context) override {
-    return wrap<PatientFolder>(target()->NewDirectory(name, options, folder, context), folder);
-  }
-  IOStatus RenameFile(const std::string& from, const std::string& to, const IOOptions& options,
-                      IODebugContext* context) override {
-    return marked(target()->RenameFile(from, to, options, context));
-  }
-
- private:
-  template <class Wrapper, class File>
-  static IOStatus wrap(IOStatus opened, std::unique_ptr<File>* file) {
-    if (opened.ok()) *file = std::make_unique<Wrapper>(std::move(*file));
-    return marked(std::move(opened));
-  }
-};
 
 std::uint64_t table_bytes(rocksdb::DB& db) {
   std::uint64_t bytes = 0;
@@ -228,16 +124,6 @@ rocksdb::Status flush_until(rocksdb::DB& db, const rocksdb::FlushOptions& option
   }
 }
 
-// A block that exceeds its shard is never cached, and empties the shard at each read. RocksDB's own
-// shards may be as small as 512 KiB, and a block holds at least one whole value.
-std::shared_ptr<rocksdb::Cache> make_block_cache(std::size_t bytes) {
-  constexpr std::size_t shard_bytes_min = std::size_t{8} << 20;
-  constexpr int shard_bits_max = 6;
-  int shard_bits = 0;
-  while (shard_bits < shard_bits_max && bytes >> (shard_bits + 1) >= shard_bytes_min) ++shard_bits;
-  return rocksdb::NewLRUCache(bytes, shard_bits);
-}
-
 // Calls `start`, and returns an error if the system refuses it a thread.
 template <class Start>
 Result<void> start_threads(const std::string& path, Start start) {
@@ -247,44 +133,6 @@ Result<void> start_threads(const std::string& path, Start start) {
   } catch (const std::system_error& error) {
     return Error{Errc::busy, path + ": cannot start a thread: " + error.what()};
   }
-}
-
-util::Log store_log(const DiskMapOptions& options) {
-  return util::Log(options.log, LogLevel::warning).named("store");
-}
-
-rocksdb::Options make_options(const DiskMapOptions& options, const OpenFolder& folder) {
-  auto table = common_table_options(make_block_cache(options.block_cache_bytes));
-  table.cache_index_and_filter_blocks = true;  // Else they are outside of the bound.
-  table.filter_policy.reset(rocksdb::NewBloomFilterPolicy(10));
-  // In one piece, the filter of a large file has no room in the cache and is read for each key.
-  table.index_type = rocksdb::BlockBasedTableOptions::kTwoLevelIndexSearch;
-  table.partition_filters = true;
-  // Each look-up asks the filters of all files that have not been merged yet.
-  table.pin_l0_filter_and_index_blocks_in_cache = true;
-
-  rocksdb::Options out = common_options(
-      std::make_shared<RocksWarnings>(folder.shown(store_log(options)), folder.path()));
-  out.table_factory.reset(rocksdb::NewBlockBasedTableFactory(table));
-  out.write_buffer_size = options.write_buffer_bytes;
-  // Most keys are in no memtable, which a filter tells without a search.
-  out.memtable_whole_key_filtering = true;
-  out.memtable_prefix_bloom_size_ratio = 0.02;
-  // One is written, one flushed; the third keeps writes going when a requested flush comes between.
-  out.max_write_buffer_number = 3;
-  // When the older of two flushes fails, RocksDB before 8.6.6 loses the younger one's table.
-  out.max_background_flushes = 1;
-  out.max_background_compactions = CompactionPool::map_threads;
-  // Half as often as by default: each merge of new files rewrites the whole level below them.
-  out.level0_file_num_compaction_trigger = 8;
-  // But a file that is mostly deletions is merged at once, which frees the space of their values.
-  out.table_properties_collector_factories.push_back(
-      rocksdb::NewCompactOnDeletionCollectorFactory(0, 0, 0.75));
-  // Clients do not wait for merging until it is 40 flushes behind: 320 MiB with default memtables.
-  out.level0_slowdown_writes_trigger = 40;
-  out.level0_stop_writes_trigger = 60;
-  out.skip_stats_update_on_db_open = true;
-  return out;
 }
 
 }  // namespace
@@ -430,7 +278,7 @@ MapDatabase::MapDatabase(OpenFolder parent, OpenFolder folder, DiskMapOptions op
       options_(std::move(options)),
       listener_(std::make_shared<FlushListener>()),
       splitter_(std::make_shared<TableSplitter>()),
-      env_(make_env(std::make_shared<PatientFiles>(with_checked_reads(files)), pool_)) {
+      env_(make_env(with_retryable_shortages(with_checked_reads(files)), pool_)) {
   // All databases of a process share RocksDB's threads for flushes, and the log's uses one.
   env_->IncBackgroundThreadsIfNeeded(2, rocksdb::Env::Priority::HIGH);
 }
@@ -689,86 +537,6 @@ Result<void> MapDatabase::flush_beside_writer() const {
   return result_of(flush_until(*db_, options, [&] {
     return is_closing_ || durable() >= committed || is_all_flushed(*db_);
   }));
-}
-
-rocksdb::Status StagedChanges::put(BytesView key, BytesView value) {
-  gaps_.put(key);
-  return batch_.Put(to_slice(key), to_slice(value));
-}
-
-rocksdb::Status StagedChanges::erase(BytesView key) {
-  gaps_.erase(key);
-  return batch_.Delete(to_slice(key));
-}
-
-void StagedChanges::clear() {
-  batch_.Clear();
-  gaps_.clear();
-}
-
-Bytes start_of(BytesView generation, const OrderedMap::Range& range) {
-  Bytes start(generation);
-  return range.after ? start.append(*range.after) + '\0' : start.append(range.prefix);
-}
-
-MapScan::MapScan(const MapDatabase& database, BytesView generation, const OrderedMap::Range& range,
-                 const rocksdb::Snapshot* snapshot, StagedChanges* staged,
-                 SharedGaps::Search* search)
-    : db_(database.get()),
-      staged_(staged),
-      prefix_(Bytes(generation).append(range.prefix)),
-      end_(end_of(prefix_)),
-      end_slice_(to_slice(end_)),
-      is_descending_(range.descending) {
-  rocksdb::ReadOptions options;
-  options.snapshot = snapshot;
-  options.iterate_upper_bound = &end_slice_;
-  // One long list must not push out what many clients read. A state machine's walks are short, and
-  // each would read the same blocks again, which may hold large values.
-  options.fill_cache = staged != nullptr;
-  // A replacement flushes its tombstones before the keys beneath them are read again.
-  at_ = open_iterator(*db_, options, RangeTombstones::in_tables_only);
-  if (staged != nullptr) {
-    // Without the bound in `options`, the scan would pass over all staged erasures after its end.
-    at_.reset(
-        staged->batch().NewIteratorWithBase(db_->DefaultColumnFamily(), at_.release(), &options));
-  }
-  if (search != nullptr) {
-    at_->Seek(search->start());
-    if (at_->status().ok()) search->found(at_->Valid() ? to_view(at_->key()) : end_);
-  } else if (range.after) {
-    move_after(*range.after);
-  } else {
-    is_descending_ ? at_->SeekToLast() : seek(prefix_);
-  }
-}
-
-void MapScan::move_after(BytesView key) {
-  Bytes from = prefix_.substr(0, 1).append(key);
-  if (!is_descending_) return seek(from += '\0');  // The next possible key.
-  at_->SeekForPrev(from);
-  if (at_->Valid() && to_view(at_->key()) == from) next();
-}
-
-void MapScan::next() {
-  if (is_descending_) return at_->Prev();
-  const bool is_in_gap = looked_up_ || (staged_ != nullptr && staged_->gaps().holds(full_key()));
-  is_in_gap ? seek(Bytes(full_key()) + '\0') : at_->Next();
-}
-
-void MapScan::seek(BytesView from) {
-  if (staged_ == nullptr) return at_->Seek(to_slice(from));
-  const BytesView first = staged_->gaps().skip(from);
-  if (first < end_ && staged_->gaps().holds(first)) {
-    Record& record = looked_up_.emplace(Record{Bytes(first)});
-    record.status = staged_->batch().GetFromBatchAndDB(db_, {}, record.key, &record.value);
-  } else {
-    looked_up_.reset();
-    at_->Seek(to_slice(first));
-  }
-  // The iterator may show a staged key beyond its bound, even an erased one, but no committed key.
-  const BytesView next = looked_up_ || at_->Valid() ? full_key() : end_;
-  if (status().ok()) staged_->gaps().add(from, std::min<BytesView>(next, end_));
 }
 
 }  // namespace raft::storage
