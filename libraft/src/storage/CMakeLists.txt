@@ -27,8 +27,11 @@ set_source_files_properties(file_snapshot.cpp identity.cpp posix.cpp snapshot_fo
 raft_layer(rocks TOGETHER
   SOURCES
     disk_space.cpp
+    rocks/blob_collector.cpp
     rocks/compaction_pool.cpp
+    rocks/damaged_ranges.cpp
     rocks/directory_lock.cpp
+    rocks/engine_options.cpp
     rocks/manifest_fields.cpp
     rocks/manifest_summary.cpp
     rocks/open_folder.cpp
@@ -37,6 +40,7 @@ raft_layer(rocks TOGETHER
     rocks/rocks_engine.cpp
     rocks/rocks_iterator.cpp
     rocks/storage_thread.cpp
+    rocks/sync_watch.cpp
     rocks/synced_ends.cpp
     rocks/wal_files.cpp
     rocks/wal_tail.cpp
@@ -53,8 +57,7 @@ raft_layer(rocks TOGETHER
     ../map/rocks/staged_changes.cpp
   USES raft_storage raft_util libraft::rocksdb Threads::Threads)
 # g++ takes a file that is read with others for a header, whose classes must not keep local types.
-set_source_files_properties(rocks/manifest_summary.cpp rocks/rocks_engine.cpp
-  PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
+set_source_files_properties(rocks/manifest_summary.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 
 # Sets `variable` to whether the target, or a library that it links, is an alias or is made by this
 # build. try_compile can link neither.

@@ -146,7 +146,7 @@ HABITS = [
           add_custom_target(rocksdb COMMAND download-rocksdb)
           add_dependencies(engine rocksdb)
           set(LIBRAFT_ROCKSDB_TARGET engine)""",
-          has=[*LINKS_OWN, "(?s)download-rocksdb.*rocks_engine"], lacks=SYSTEM_ROCKSDB),
+          has=[*LINKS_OWN, "(?s)download-rocksdb.*manifest_summary"], lacks=SYSTEM_ROCKSDB),
     Habit("an external project with variables", CONTAINED,
           "add_custom_target(rocksdb)\nset(ROCKSDB_LIBRARY ${HABIT}/libown.a)",
           refusal="name it in LIBRAFT_ROCKSDB_TARGET"),
@@ -156,7 +156,7 @@ HABITS = [
     Habit("asking for the static RocksDB", INSTALLED, "set(LIBRAFT_STATIC_ROCKSDB ON)",
           has=[r"librocksdb\.a"], lacks=[r"librocksdb\.so"]),
     Habit("RocksDB in its tree", CONTAINED, ADDS_TREE, files=rocksdb_tree("9.1.0"),
-          has=[r"-o program .*own/librocksdb\.a", "own/include.*-fno-rtti.*rocks_engine"],
+          has=[r"-o program .*own/librocksdb\.a", "own/include.*-fno-rtti.*manifest_summary"],
           lacks=SYSTEM_ROCKSDB),
     Habit("a shared RocksDB in its tree", CONTAINED, ADDS_TREE,
           "target_link_libraries(program PRIVATE rocksdb-shared)", rocksdb_tree("9.1.0"),
@@ -197,11 +197,11 @@ HABITS = [
           refusal="Zip9"),
     Habit("headers that the build will make, in a variable", CONTAINED,
           imported("rocksdb") + "set(ROCKSDB_INCLUDE_DIRS ${CMAKE_BINARY_DIR}/later)",
-          has=["build/later.*rocks_engine"]),
+          has=["build/later.*manifest_summary"]),
     Habit("headers that the build will make, in targets", CONTAINED,
           named_target("rocksdb", "${CMAKE_BINARY_DIR}/later")
           + named_target("boost", "${CMAKE_BINARY_DIR}/boost") + "set(Boost_INCLUDE_DIRS /other)",
-          has=["build/later.*rocks_engine", "build/boost.*raft_net"], lacks=[" /other"]),
+          has=["build/later.*manifest_summary", "build/boost.*raft_net"], lacks=[" /other"]),
     Habit("Boost in its tree", INSTALLED, BOOST_TREE, has=[r"OWN_asio.*program\.dir"]),
     Habit("Boost in its tree", CONTAINED, BOOST_TREE,
           has=["OWN_asio.*raft_net", "OWN_smart_ptr.*raft_storage"]),

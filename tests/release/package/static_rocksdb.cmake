@@ -57,6 +57,6 @@ expect_without_rtti(static)
 make_package(no_rtti ${work}/no_rtti/librocksdb.a)
 run(objcopy --redefine-sym _ZTIN7rocksdb6LoggerE=hidden ${archive} ${work}/no_rtti/librocksdb.a)
 expect_without_rtti(no_rtti
-  gaps.cpp manifest_summary.cpp map_database.cpp map_files.cpp rocks_common.cpp rocks_engine.cpp
-  rocks_iterator.cpp rocks_splitter.cpp rocks_tables.cpp wal_files.cpp)
+  gaps.cpp manifest_summary.cpp map_database.cpp map_files.cpp rocks_common.cpp
+  rocks_iterator.cpp rocks_splitter.cpp rocks_tables.cpp sync_watch.cpp wal_files.cpp)
 file(REMOVE_RECURSE ${work})

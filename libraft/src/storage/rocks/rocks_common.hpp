@@ -36,6 +36,13 @@ inline BytesView to_view(const rocksdb::Slice& slice) { return {slice.data(), sl
 /// Reads a number as RocksDB's files encode it.
 std::uint64_t take_varint(util::Reader& in);
 
+/// Returns an integer property of the database, or 0 if it has none of that name.
+inline std::uint64_t number_of(rocksdb::DB& db, const std::string& property) {
+  std::uint64_t number = 0;
+  db.GetIntProperty(property, &number);
+  return number;
+}
+
 /// Passes RocksDB's warnings to libraft's log. RocksDB writes no file of messages: where that finds
 /// no space, it ends the process.
 class RocksWarnings final : public rocksdb::Logger {

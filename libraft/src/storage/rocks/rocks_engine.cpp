@@ -3,27 +3,27 @@
 #include <algorithm>
 #include <atomic>
 #include <cstdint>
-#include <map>
 #include <mutex>
 #include <random>
 #include <shared_mutex>
 #include <utility>
 
-#include <rocksdb/cache.h>
 #include <rocksdb/db.h>
 #include <rocksdb/listener.h>
-#include <rocksdb/table.h>
 #include <rocksdb/write_batch.h>
 
 #include "storage/file_system.hpp"
 #include "storage/keys.hpp"
 #include "storage/posix.hpp"
+#include "storage/rocks/blob_collector.hpp"
+#include "storage/rocks/damaged_ranges.hpp"
+#include "storage/rocks/engine_options.hpp"
 #include "storage/rocks/rocks_common.hpp"
 #include "storage/rocks/rocks_iterator.hpp"
+#include "storage/rocks/sync_watch.hpp"
 #include "storage/rocks/synced_ends.hpp"
 #include "storage/rocks/wal_files.hpp"
 #include "storage/rocks/wal_tail.hpp"
-#include "util/mutex.hpp"
 #include "util/rejoin_advice.hpp"
 #include "util/shared_mutex.hpp"
 #include "util/threads.hpp"
@@ -31,164 +31,8 @@
 namespace raft::storage {
 namespace {
 
-constexpr std::size_t own_cache_bytes = std::size_t{8} << 20;
-constexpr int write_buffers_max = 5;  ///< One is being flushed, and the others fill meanwhile.
-constexpr int files_merged = 8;
-constexpr double collected_share = 0.5;  ///< Of the blob files: see collect_garbage_if_due().
-constexpr int background_jobs = 2;
-constexpr int file_opening_threads = 1;  // There are few files; RocksDB would start 16 threads.
 /// Opening the database takes some descriptors more than closing it releases.
 constexpr std::size_t files_to_open = 8;
-
-// Distinguishes errors of a sync from those of a write: both may say "no space", but after a failed
-// sync earlier data may be lost. Also keeps RocksDB from recovering by itself: it would try every
-// five seconds and refuse all calls meanwhile.
-class ErrorWatch final : public rocksdb::EventListener {
- public:
-  bool ShouldBeNotifiedOnFileIO() override { return true; }
-
-  void OnIOError(const rocksdb::IOErrorInfo& info) override {
-    if (info.operation == rocksdb::FileOperationType::kSync ||
-        info.operation == rocksdb::FileOperationType::kFsync ||
-        info.operation == rocksdb::FileOperationType::kRangeSync) {
-      sync_failed_ = true;
-    }
-  }
-
-  void OnErrorRecoveryBegin(rocksdb::BackgroundErrorReason, rocksdb::Status,
-                            bool* automatic) override {
-    *automatic = false;
-  }
-
-  bool sync_failed() const { return sync_failed_; }
-
- private:
-  std::atomic<bool> sync_failed_{false};
-};
-
-class SyncWatch final : public rocksdb::EventListener {
- public:
-  bool ShouldBeNotifiedOnFileIO() override { return true; }
-
-  void OnFileWriteFinish(const rocksdb::FileOperationInfo& info) override {
-    if (info.status.ok()) ends.appended(info.path, info.length);
-  }
-  void OnFileSyncFinish(const rocksdb::FileOperationInfo& info) override {
-    if (info.status.ok()) ends.synced(info.path);
-  }
-
-  SyncedEndsWriter ends;
-};
-
-// Tells `ends` when a new CURRENT is durable, for which RocksDB has no event.
-class CurrentWatch final : public rocksdb::EnvWrapper {
- public:
-  CurrentWatch(rocksdb::Env* env, SyncedEndsWriter& ends) : EnvWrapper(env) {
-    file_system_ = std::make_shared<Files>(env->GetFileSystem(), ends);
-  }
-
- private:
-  struct Folder final : rocksdb::FSDirectoryWrapper {
-    Folder(std::unique_ptr<rocksdb::FSDirectory> folder, SyncedEndsWriter& writer)
-        : FSDirectoryWrapper(std::move(folder)), ends(writer) {}
-    rocksdb::IOStatus FsyncWithDirOptions(const rocksdb::IOOptions& options,
-                                          rocksdb::IODebugContext* context,
-                                          const rocksdb::DirFsyncOptions& reason) override {
-      rocksdb::IOStatus status = FSDirectoryWrapper::FsyncWithDirOptions(options, context, reason);
-      if (status.ok() && reason.renamed_new_name.ends_with("/CURRENT")) ends.changed_manifest();
-      return status;
-    }
-    SyncedEndsWriter& ends;
-  };
-
-  struct Files final : rocksdb::FileSystemWrapper {
-    Files(const std::shared_ptr<rocksdb::FileSystem>& files, SyncedEndsWriter& writer)
-        : FileSystemWrapper(files), ends(writer) {}
-    const char* Name() const override { return "CurrentWatch"; }
-    rocksdb::IOStatus NewDirectory(const std::string& path, const rocksdb::IOOptions& options,
-                                   std::unique_ptr<rocksdb::FSDirectory>* folder,
-                                   rocksdb::IODebugContext* context) override {
-      rocksdb::IOStatus status = target()->NewDirectory(path, options, folder, context);
-      if (status.ok()) *folder = std::make_unique<Folder>(std::move(*folder), ends);
-      return status;
-    }
-    SyncedEndsWriter& ends;
-  };
-};
-
-// The ranges of keys in which reads have met damage. Any thread.
-class DamagedRanges {
- public:
-  void add(BytesView first, BytesView last) RAFT_EXCLUDES(mutex_) {
-    const util::MutexLock lock(mutex_);
-    Bytes& known = last_by_first_[Bytes(first)];
-    if (known < last) known = last;
-  }
-
-  /// Forgets those that overlap [first, last). False: there were none.
-  bool take(BytesView first, BytesView last) RAFT_EXCLUDES(mutex_) {
-    const util::MutexLock lock(mutex_);
-    const auto overlaps = [&](const auto& one) { return one.first < last && first < one.second; };
-    return std::erase_if(last_by_first_, overlaps) > 0;
-  }
-
- private:
-  util::Mutex mutex_;
-  std::map<Bytes, Bytes> last_by_first_ RAFT_GUARDED_BY(mutex_);
-};
-
-void set_table_options(const RocksOptions& from, rocksdb::Options& options) {
-  const auto cache = from.block_cache ? from.block_cache : rocksdb::NewLRUCache(own_cache_bytes);
-  options.table_factory.reset(rocksdb::NewBlockBasedTableFactory(common_table_options(cache)));
-}
-
-// Entries leave the log in the order in which they came, so merging them is wasted work. They are
-// written once, to blob files, which RocksDB deletes when all their entries are erased; it merges
-// only the keys.
-void set_blob_options(rocksdb::Options& options) {
-  options.enable_blob_files = true;
-  options.min_blob_size = 512;
-  options.blob_garbage_collection_age_cutoff = collected_share;
-}
-
-void set_durability_options(rocksdb::Options& options) {
-  // In the default mode RocksDB drops everything behind a damaged record without an error.
-  options.wal_recovery_mode = rocksdb::WALRecoveryMode::kTolerateCorruptedTailRecords;
-  options.track_and_verify_wals_in_manifest = true;
-  options.paranoid_checks = true;
-  // A killed process may leave its last batch in the page cache only, and after a failed sync no
-  // other sync would write it. So a start writes what it reads to a synced table before it returns.
-  options.avoid_flush_during_recovery = false;
-  // It must not resume by itself: after a failed sync that would hide a loss.
-  options.max_bgerror_resume_count = 0;
-#if RAFT_ROCKSDB_VERSION < 900
-  // RocksDB's file of options is not needed, but a failed sync of it must be reported. Later
-  // versions do so by default.
-  options.fail_if_options_file_error = true;
-#endif
-}
-
-rocksdb::Options make_options(const RocksOptions& from,
-                              const std::shared_ptr<RocksWarnings>& warnings) {
-  rocksdb::Options options = common_options(warnings);
-  options.create_if_missing = true;
-  options.max_write_buffer_number = write_buffers_max;
-  options.level0_file_num_compaction_trigger = files_merged;
-  options.write_buffer_manager = from.write_buffer_manager;
-  options.max_total_wal_size = from.write_buffer_bytes * (write_buffers_max + 1);
-  options.write_buffer_size = from.write_buffer_bytes;
-  options.arena_block_size = from.write_buffer_bytes / 16;
-  options.max_background_jobs = background_jobs;
-  options.max_file_opening_threads = file_opening_threads;
-  // Only one thread writes.
-  options.allow_concurrent_memtable_write = false;
-  options.enable_write_thread_adaptive_yield = false;
-  options.wal_bytes_per_sync = options.bytes_per_sync;
-  set_table_options(from, options);
-  set_blob_options(options);
-  set_durability_options(options);
-  return options;
-}
 
 rocksdb::Status add_to(rocksdb::WriteBatch& batch, const KvBatch::Operation& operation) {
   switch (operation.kind) {
@@ -210,7 +54,7 @@ class RocksEngine::Impl {
       : options_(std::move(options)), folder_(std::move(folder)) {}
   ~Impl() {
     db_.reset();
-    syncs_->ends.sync();
+    ends_.sync();
   }
 
   Result<void> open() {
@@ -218,7 +62,7 @@ class RocksEngine::Impl {
     // logged.
     const auto warnings = std::make_shared<RocksWarnings>(log_, folder_.path(), is_waiting_);
     rocksdb::Options options = make_options(options_, warnings);
-    options.env = &watched_env_;
+    options.env = watched_env_.get();
     if (options_.read_only) {
       options.wal_recovery_mode = rocksdb::WALRecoveryMode::kPointInTimeRecovery;
     } else {
@@ -226,7 +70,7 @@ class RocksEngine::Impl {
       if (!folder_.try_lock()) return in_use();
       folder_.hide_from_others();
       if (const Result<void> mended = mend(); !mended) return mended;
-      if (const Result<void> begun = syncs_->ends.begin(folder_.pinned()); !begun) {
+      if (const Result<void> begun = ends_.begin(folder_.pinned()); !begun) {
         return folder_.shown(begun);
       }
       options.listeners.push_back(syncs_);
@@ -237,9 +81,10 @@ class RocksEngine::Impl {
     const Result<void> opened = status.ok() ? Result<void>{} : open_error(status);
     is_waiting_ = !opened && opened.code() == Errc::storage_full;
     if (!opened) return opened;
-    if (!options_.read_only) syncs_->ends.opened();
+    if (!options_.read_only) ends_.opened();
     warnings->unmute();
-    compacts_at_once_ = collects_all_ = false;
+    compacts_at_once_ = false;
+    collector_.opened();
     return {};
   }
 
@@ -254,15 +99,15 @@ class RocksEngine::Impl {
       if (added.ok()) added = add_to(out, operation);
       has_erased_ = has_erased_ || operation.kind != KvBatch::Kind::put;
     }
-    if (added.ok()) added = collect_garbage_if_due(out.GetDataSize());
+    if (added.ok()) added = collector_.collect_garbage_if_due(*db_, out.GetDataSize());
     if (!added.ok()) return written(added);
     // Always, as mend_wal() requires. Batches that need no sync are few, and nearly all of them are
     // written together with one that does.
     rocksdb::WriteOptions options;
     options.sync = true;
     if (const Result<void> done = written(db_->Write(options, &out)); !done) return done;
-    syncs_->ends.acknowledged();
-    purge_erased_damage(batch);
+    ends_.acknowledged();
+    purge_erased_damage(*db_, damaged_, batch, [this] { return has_space_to_flush(); });
     return {};
   }
 
@@ -319,7 +164,8 @@ class RocksEngine::Impl {
   void set_space(const Space& space) {
     if (failed_ || !db_) return;
     const bool is_short = space.is_short();
-    collect_all_garbage(is_short && is_worth_collecting(space));
+    collector_.collect_all_garbage(*db_,
+                                   is_short && BlobCollector::is_worth_collecting(*db_, space));
     if (!is_short && !compacts_at_once_) return;
     if (is_short && !has_space_to_flush()) return;
     if (std::exchange(compacts_at_once_, is_short) != is_short) {
@@ -337,76 +183,20 @@ class RocksEngine::Impl {
     db_->Flush(options).PermitUncheckedError();
   }
 
-  // Before 8.6 a scan reads the values under a range tombstone too, until a compaction drops their
-  // keys. So it would meet a damaged blob again. A compaction reads no blobs, but a damaged table
-  // would make it fail, and with it the database. The next write reports a failure.
-  void purge_erased_damage(const KvBatch& batch) {
-    for (const auto& [kind, first, last] : batch.operations) {
-      if (kind != KvBatch::Kind::erase_range || !damaged_.take(first, last)) continue;
-      if (!has_space_to_flush() || !db_->VerifyChecksum().ok()) continue;
-      rocksdb::CompactRangeOptions options;
-      options.exclusive_manual_compaction = false;
-      options.allow_write_stall = true;
-      options.blob_garbage_collection_policy = rocksdb::BlobGarbageCollectionPolicy::kDisable;
-      const rocksdb::Slice begin = to_slice(first);
-      const rocksdb::Slice end = to_slice(last);
-      db_->CompactRange(options, &begin, &end).PermitUncheckedError();
-    }
-  }
-
   bool has_space_to_flush() const {
     std::uint64_t free = 0;
     return env_->GetFreeSpace(folder_.pinned(), &free).ok() && free >= 2 * count_bytes_to_open();
   }
 
-  /// A few entries of a quiet group keep a whole blob file. RocksDB's garbage collection copies the
-  /// entries of the oldest files, needed or not, so it is on only while most of all bytes are
-  /// erased.
-  rocksdb::Status collect_garbage_if_due(std::size_t written) {
-    since_garbage_check_ += written;
-    if (collects_all_ || since_garbage_check_ < options_.write_buffer_bytes) return {};
-    since_garbage_check_ = 0;
-    const std::uint64_t all = number_of(rocksdb::DB::Properties::kLiveBlobFileSize);
-    const std::uint64_t erased = number_of(rocksdb::DB::Properties::kLiveBlobFileGarbageSize);
-    const bool is_due =
-        erased > std::max<std::uint64_t>(all / 2, files_merged * options_.write_buffer_bytes);
-    if (is_due == db_->GetOptions().enable_blob_garbage_collection) return {};
-    return db_->SetOptions({{"enable_blob_garbage_collection", is_due ? "true" : "false"}});
-  }
-
-  /// Whether half of the blob files' bytes are erased, and a copy of the others fits.
-  bool is_worth_collecting(const Space& space) const {
-    const std::uint64_t all = number_of(rocksdb::DB::Properties::kLiveBlobFileSize);
-    const std::uint64_t erased = number_of(rocksdb::DB::Properties::kLiveBlobFileGarbageSize);
-    return erased > all / 2 && all - erased <= space.free / 2;
-  }
-
-  /// While it is on, RocksDB rewrites all blob files without waiting for a write.
-  void collect_all_garbage(bool is_on) {
-    if (std::exchange(collects_all_, is_on) == is_on) return;
-    // RocksDB parses fractions in the C library's locale, in which std::to_string writes them.
-    db_->SetOptions(
-           {{"enable_blob_garbage_collection", is_on ? "true" : "false"},
-            {"blob_garbage_collection_age_cutoff", std::to_string(is_on ? 1 : collected_share)},
-            {"blob_garbage_collection_force_threshold", std::to_string(is_on ? 0.5 : 1)}})
-        .PermitUncheckedError();
-  }
-
   // What the write-ahead log holds is written to a table while the database opens.
   std::uint64_t count_bytes_to_open() const {
     constexpr std::uint64_t small_files_bytes = std::uint64_t{1} << 20;
-    return number_of(rocksdb::DB::Properties::kCurSizeAllMemTables) + small_files_bytes;
+    return number_of(*db_, rocksdb::DB::Properties::kCurSizeAllMemTables) + small_files_bytes;
   }
 
   bool has_space_to_open() const {
     std::uint64_t free = 0;
     return env_->GetFreeSpace(folder_.pinned(), &free).ok() && free >= bytes_to_open_;
-  }
-
-  std::uint64_t number_of(const std::string& property) const {
-    std::uint64_t number = 0;
-    db_->GetIntProperty(property, &number);
-    return number;
   }
 
   // Takes the lock of DB::Open(): a record that looks torn may be one that another process writes.
@@ -460,7 +250,7 @@ class RocksEngine::Impl {
   // when the database is opened, can only be recognised by the text.
   bool is_of_a_sync(const rocksdb::Status& status) const {
     const std::string text = status.ToString();
-    return errors_->sync_failed() || text.find("While fsync: ") != std::string::npos ||
+    return sync_failed_ || text.find("While fsync: ") != std::string::npos ||
            text.find("While fdatasync: ") != std::string::npos;
   }
 
@@ -485,20 +275,21 @@ class RocksEngine::Impl {
       wal_mark(std::uint64_t{std::random_device{}()} << 32 | std::random_device{}());
   const std::shared_ptr<PacedDeletion> deleting_ =
       std::make_shared<PacedDeletion>(env_, folder_.pinned(), growth_per_second);
-  const std::shared_ptr<ErrorWatch> errors_ = std::make_shared<ErrorWatch>();
-  const std::shared_ptr<SyncWatch> syncs_ = std::make_shared<SyncWatch>();
-  CurrentWatch watched_env_{env_, syncs_->ends};
+  std::atomic<bool> sync_failed_{false};
+  SyncedEndsWriter ends_;
+  const std::shared_ptr<rocksdb::EventListener> errors_ = make_error_watch(sync_failed_);
+  const std::shared_ptr<rocksdb::EventListener> syncs_ = make_sync_watch(ends_);
+  const std::unique_ptr<rocksdb::Env> watched_env_ = make_current_watch(env_, ends_);
+  BlobCollector collector_{options_.write_buffer_bytes};
   mutable DamagedRanges damaged_;
   /// Held by readers, and by resume() alone while it exchanges the database.
   mutable util::SharedMutex reopening_;
-  std::unique_ptr<rocksdb::DB> db_;      ///< Null: the last resume() found no space.
-  std::uint64_t bytes_to_open_ = 0;      ///< When it was closed.
-  bool is_waiting_ = false;              ///< The last try to open it found no space.
-  std::string shortage_;                 ///< What the last write lacked.
-  std::size_t since_garbage_check_ = 0;  ///< Bytes written.
-  bool has_erased_ = true;               ///< Since the last flush for want of space.
-  bool compacts_at_once_ = false;        ///< Each new table is compacted, for want of space.
-  bool collects_all_ = false;            ///< See collect_all_garbage().
+  std::unique_ptr<rocksdb::DB> db_;  ///< Null: the last resume() found no space.
+  std::uint64_t bytes_to_open_ = 0;  ///< When it was closed.
+  bool is_waiting_ = false;          ///< The last try to open it found no space.
+  std::string shortage_;             ///< What the last write lacked.
+  bool has_erased_ = true;           ///< Since the last flush for want of space.
+  bool compacts_at_once_ = false;    ///< Each new table is compacted, for want of space.
   std::atomic<bool> failed_{false};
 };
 

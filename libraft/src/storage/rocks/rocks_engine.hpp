@@ -22,7 +22,7 @@ struct RocksOptions {
   std::string folder;  ///< Of the database; made, mode 0700, if it is missing.
   /// That folder, if the caller has opened it. The engine writes nowhere else.
   std::optional<OpenFolder> opened;
-  /// The size of one memtable; rocks_engine.cpp says how many there are.
+  /// The size of one memtable; engine_options.cpp says how many there are.
   std::size_t write_buffer_bytes = std::size_t{16} << 20;
   /// Shared with other databases; null: a small cache and no manager.
   std::shared_ptr<rocksdb::Cache> block_cache;
