@@ -32,6 +32,7 @@ raft_layer(rocks TOGETHER
     rocks/damaged_ranges.cpp
     rocks/directory_lock.cpp
     rocks/engine_options.cpp
+    rocks/manifest_check.cpp
     rocks/manifest_fields.cpp
     rocks/manifest_summary.cpp
     rocks/open_folder.cpp
@@ -43,6 +44,7 @@ raft_layer(rocks TOGETHER
     rocks/sync_watch.cpp
     rocks/synced_ends.cpp
     rocks/wal_files.cpp
+    rocks/wal_framing.cpp
     rocks/wal_tail.cpp
     ../map/rocks/disk_map.cpp
     ../map/rocks/gaps.cpp

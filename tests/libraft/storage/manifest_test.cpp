@@ -14,6 +14,7 @@
 #include "storage/rocks/manifest_summary.hpp"
 #include "storage/rocks/posix_files.hpp"
 #include "storage/rocks/synced_ends.hpp"
+#include "storage/rocks/wal_framing.hpp"
 #include "storage/rocks/wal_tail.hpp"
 #include "temporary_folder.hpp"
 #include "tests/support/wait_until.hpp"

@@ -8,6 +8,7 @@
 #include "map/rocks/map_database.hpp"
 #include "real_log.hpp"
 #include "storage/rocks/synced_ends.hpp"
+#include "storage/rocks/wal_framing.hpp"
 #include "storage/rocks/wal_tail.hpp"
 #include "temporary_folder.hpp"
 #include "watched_env.hpp"

@@ -8,7 +8,9 @@
 #include <vector>
 
 #include <libraft/bytes.hpp>
+#include "storage/rocks/manifest_check.hpp"
 #include "storage/rocks/manifest_summary.hpp"
+#include "storage/rocks/wal_framing.hpp"
 #include "storage/rocks/wal_tail.hpp"
 #include "tests/simulation/fuzz/rocks_file.hpp"
 #include "util/assert.hpp"

@@ -17,8 +17,9 @@
 #include <vector>
 
 #include <libraft/bytes.hpp>
+#include "storage/rocks/manifest_check.hpp"
 #include "storage/rocks/synced_ends.hpp"
-#include "storage/rocks/wal_tail.hpp"
+#include "storage/rocks/wal_framing.hpp"
 #include "tests/simulation/fuzz/memory_disk.hpp"
 #include "util/assert.hpp"
 #include "util/crc32c.hpp"

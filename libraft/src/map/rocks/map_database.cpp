@@ -20,8 +20,8 @@
 #include "map/rocks/rocks_splitter.hpp"
 #include "storage/disk_space.hpp"
 #include "storage/posix.hpp"
+#include "storage/rocks/manifest_check.hpp"
 #include "storage/rocks/posix_files.hpp"
-#include "storage/rocks/wal_tail.hpp"
 
 namespace raft::storage {
 

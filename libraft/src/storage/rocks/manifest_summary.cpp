@@ -7,9 +7,10 @@
 #include <utility>
 
 #include <libraft/bytes.hpp>
+#include "storage/rocks/manifest_check.hpp"
 #include "storage/rocks/manifest_fields.hpp"
 #include "storage/rocks/posix_files.hpp"
-#include "storage/rocks/wal_tail.hpp"
+#include "storage/rocks/wal_framing.hpp"
 
 namespace raft::storage {
 namespace {

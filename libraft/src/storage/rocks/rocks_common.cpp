@@ -17,11 +17,11 @@
 #include <libraft/bytes.hpp>
 #include "storage/disk_space.hpp"
 #include "storage/file_system.hpp"
+#include "storage/rocks/manifest_check.hpp"
 #include "storage/rocks/manifest_summary.hpp"
 #include "storage/rocks/open_folder.hpp"
 #include "storage/rocks/posix_files.hpp"
 #include "storage/rocks/synced_ends.hpp"
-#include "storage/rocks/wal_tail.hpp"
 
 // CMake refuses these releases too, but cannot see a RocksDB that is downloaded during the build.
 #if RAFT_ROCKSDB_VERSION == 801 || RAFT_ROCKSDB_VERSION == 802 || RAFT_ROCKSDB_VERSION == 804 || \

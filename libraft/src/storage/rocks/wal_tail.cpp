@@ -1,10 +1,5 @@
-// RocksDB's write-ahead log, as far as it matters here:
+// A record of RocksDB's write-ahead log, whose framing wal_framing.hpp shows, is one batch:
 //
-//   log      := block*                       a block is 32 KiB, the last one may be shorter
-//   block    := fragment* padding            fewer than 7 bytes of padding
-//   fragment := crc:u32le length:u16le type:u8 byte*
-//   record   := full | first middle* last    one write batch
-//   crc      := masked CRC32C of type and bytes
 //   batch    := sequence:u64le count:u32le mark operation*
 //   mark     := 3 8 byte{8}                  RocksDB's log data; see wal_mark()
 //
@@ -23,15 +18,9 @@
 //
 // The bytes alone cannot distinguish damage in the last record, in its length or to zeros, nor a
 // file that was cut short. These are taken for torn unless synced_ends.hpp knows of their sync.
-//
-// A manifest has the same framing and is checked by the same rules, but its records have no mark.
-// Instead, a valid record does not count if the damaged record's header and fields both show that
-// it lies in a table's key. If a power cut loses a sector and spares a later one with a valid
-// record, the manifest may count as damaged, since a looser rule would hide real damage.
 #include "storage/rocks/wal_tail.hpp"
 
 #include <algorithm>
-#include <bit>
 #include <cstdint>
 #include <optional>
 #include <string_view>
@@ -43,67 +32,25 @@
 
 #include <libraft/bytes.hpp>
 #include "storage/posix.hpp"
-#include "storage/rocks/manifest_fields.hpp"
+#include "storage/rocks/manifest_check.hpp"
 #include "storage/rocks/posix_files.hpp"
 #include "storage/rocks/synced_ends.hpp"
-#include "util/crc32c.hpp"
+#include "storage/rocks/wal_framing.hpp"
 #include "util/rejoin_advice.hpp"
 
 namespace raft::storage {
 namespace {
 
-constexpr std::size_t block_bytes = 32768;
-constexpr std::size_t header_bytes = 7;
-constexpr std::size_t crc_bytes = 4;
-constexpr std::size_t sector_bytes = 512;
+using namespace framing;
+
 constexpr std::size_t mark_offset = 12;  // Of the mark in a record.
 constexpr BytesView mark_begin = "\x03\x08";
-constexpr std::uint32_t crc_mask = 0xa282ead8u;
 constexpr std::size_t mark_bytes = mark_begin.size() + 8;
-
-enum class Type : std::uint8_t { full = 1, first = 2, middle = 3, last = 4 };
-
-struct Fragment {
-  Type type = Type::full;
-  std::size_t end = 0;
-
-  bool begins_record() const { return type == Type::full || type == Type::first; }
-  bool ends_record() const { return type == Type::full || type == Type::last; }
-};
-
-std::uint32_t unmasked(std::uint32_t crc) {
-  const std::uint32_t rotated = crc - crc_mask;
-  return (rotated >> 17) | (rotated << 15);
-}
-
-std::size_t end_of_block(std::size_t offset) { return (offset / block_bytes + 1) * block_bytes; }
-
-// The fragment at an offset, if there is a whole and valid one.
-std::optional<Fragment> fragment_at(BytesView wal, std::size_t offset) {
-  const std::size_t block_end = std::min(end_of_block(offset), wal.size());
-  if (block_end - offset < header_bytes) return std::nullopt;
-  util::Reader in(wal.substr(offset, header_bytes));
-  const std::uint32_t crc = unmasked(in.u32());
-  const std::size_t length = in.u16();
-  const std::uint8_t type = in.u8();
-  if (type < static_cast<std::uint8_t>(Type::full) ||
-      type > static_cast<std::uint8_t>(Type::last)) {
-    return std::nullopt;
-  }
-  if (length > block_end - offset - header_bytes) return std::nullopt;
-  const std::size_t summed = header_bytes - crc_bytes - 2;
-  if (crc != util::crc32c(wal.substr(offset + header_bytes - summed, summed + length))) {
-    return std::nullopt;
-  }
-  return Fragment{static_cast<Type>(type), offset + header_bytes + length};
-}
 
 struct Damage {
   std::size_t record = 0;  ///< The beginning of the damaged record.
   std::size_t offset = 0;  ///< The first damaged fragment in it.
 };
-
-bool is_zero(BytesView bytes) { return bytes.find_first_not_of('\0') == BytesView::npos; }
 
 // The first damaged record.
 std::optional<Damage> find_damage(BytesView wal) {
@@ -125,12 +72,6 @@ std::optional<Damage> find_damage(BytesView wal) {
     offset = fragment->end;
   }
   return std::nullopt;
-}
-
-// Where the header at an offset says that its fragment ends, or where that header would end.
-std::size_t claimed_end(BytesView wal, std::size_t offset) {
-  if (wal.size() - offset < header_bytes) return offset + header_bytes;
-  return offset + header_bytes + util::Reader(wal.substr(offset + crc_bytes, 2)).u16();
 }
 
 // Whether the fragment at an offset goes on beyond the end of the file.
@@ -176,30 +117,6 @@ bool a_record_begins_behind(BytesView wal, std::size_t offset) {
   return false;
 }
 
-// Whether a sector did not reach the disk: its part of the fragment at `offset` is zeros.
-bool has_hole(BytesView wal, std::size_t offset) {
-  const std::size_t fragment_end =
-      std::min({end_of_block(offset), wal.size(), claimed_end(wal, offset)});
-  while (offset < fragment_end) {
-    const std::size_t end = std::min((offset / sector_bytes + 1) * sector_bytes, fragment_end);
-    if (is_zero(wal.substr(offset, end - offset))) return true;
-    offset = end;
-  }
-  return false;
-}
-
-// Whether the checksum of the fragment at `offset` fits some length that the file has room for.
-bool fits_another_length(BytesView block, std::size_t offset) {
-  if (block.size() - offset < header_bytes) return false;
-  const std::uint32_t crc = unmasked(util::Reader(block.substr(offset, crc_bytes)).u32());
-  std::uint32_t sum = 0;
-  for (std::size_t at = offset + header_bytes - 1; at < block.size(); ++at) {
-    sum = util::crc32c(block.substr(at, 1), sum);
-    if (sum == crc) return true;
-  }
-  return false;
-}
-
 Result<void> truncate(const std::string& path, std::size_t size) {
   const FileDescriptor file(::open(path.c_str(), O_WRONLY | O_CLOEXEC | O_NOFOLLOW));
   if (!file) return posix_error(errno, "open", path);
@@ -232,18 +149,6 @@ Result<std::vector<std::string>> find_wals(const FileSystem& files) {
   std::stable_sort(wals.begin(), wals.end(),
                    [](const std::string& a, const std::string& b) { return a.size() < b.size(); });
   return wals;
-}
-
-// Where the valid fragments at the front of a file end.
-std::size_t valid_bytes(BytesView file) {
-  std::size_t valid = 0;
-  for (std::size_t offset = 0; offset < file.size();) {
-    const std::optional<Fragment> fragment = fragment_at(file, offset);
-    if (!fragment) break;
-    valid = fragment->end;
-    offset = end_of_block(valid) - valid < header_bytes ? end_of_block(valid) : valid;
-  }
-  return valid;
 }
 
 Error lost_end(Errc code, const std::string& what) {
@@ -280,48 +185,6 @@ Result<void> check_reaches(const FileSystem& files, const std::string& name, std
   return lost_end(is_gone ? Errc::data_missing : Errc::corrupt,
                   files.path_of(name) + " was synced up to offset " + std::to_string(synced) +
                       ", but its records end at " + std::to_string(valid));
-}
-
-Error rotten_manifest(const std::string& path, std::uint64_t offset) {
-  return {Errc::corrupt, path + " has rotted at offset " + std::to_string(offset)};
-}
-
-// Whether `inner` lies in a key of the invalid fragment at `offset`, which continues `record`.
-// Damage to the header alone cannot hide a real record so, for that begins after a whole field.
-bool lies_in_key(BytesView record, BytesView block, std::size_t offset, std::size_t inner) {
-  const std::size_t content = offset + header_bytes;
-  if (inner < content || inner >= claimed_end(block, offset)) return false;
-  return manifest::ends_inside_table(Bytes(record).append(block.substr(content, inner - content)));
-}
-
-// Checks that a power cut can have left the invalid fragment at `at` of the block at `begin`.
-// `record` has the earlier fragments of its record.
-Result<void> check_torn(const FileSystem& files, const std::string& name, std::uint64_t begin,
-                        std::size_t at, BytesView record) {
-  Result<Bytes> block = files.read(name, begin, block_bytes);
-  if (!block) return block.error();
-  const Error rot = rotten_manifest(files.path_of(name), begin + at);
-  const bool ends_early = block->size() < block_bytes && claimed_end(*block, at) > block->size();
-  if (!ends_early && !has_hole(*block, at)) return rot;
-  for (bool is_first = true; block && !block->empty(); is_first = false) {
-    for (std::size_t later = is_first ? at : 0; later < block->size(); ++later) {
-      const std::optional<Fragment> fragment = fragment_at(*block, later);
-      if (!fragment || !fragment->begins_record()) continue;
-      if (!is_first || !lies_in_key(record, *block, at, later)) return rot;
-    }
-    block = files.read(name, begin += block_bytes, block_bytes);
-  }
-  return block ? Result<void>() : block.error();
-}
-
-// Empty: there is no file CURRENT, which RocksDB reports.
-Result<std::string> current_manifest(const FileSystem& files,
-                                     const std::vector<std::string>& names) {
-  constexpr std::size_t name_bytes_max = 64;
-  if (std::ranges::count(names, "CURRENT") == 0) return std::string();
-  const Result<Bytes> line = files.read("CURRENT", 0, name_bytes_max);
-  if (!line) return line.error();
-  return line->substr(0, line->find('\n'));
 }
 
 // Whether no batch of this write-ahead log was acknowledged, so that it has at most one. The synced
@@ -390,83 +253,6 @@ Result<std::optional<TornBatch>> find_torn_batch(const std::string& folder) {
   }
   if (const Result<void> checked = check_synced_ends(**files); !checked) return checked.error();
   return torn;
-}
-
-// Only in the last block can a length point beyond the end of the file.
-Result<std::optional<std::string>> check_manifests(const std::string& folder) {
-  const Result<std::unique_ptr<PosixFiles>> files = PosixFiles::open_present(folder);
-  const Result<std::vector<std::string>> names = files ? (*files)->list() : files.error();
-  if (!names) return names.error();
-  const Result<std::string> current = current_manifest(**files, *names);
-  if (!current) return current.error();
-  for (const std::string& name : *names) {
-    if (!manifest_number(name)) continue;
-    const Result<std::uint64_t> size = (*files)->size(name);
-    if (!size) return size.error();
-    const std::uint64_t begin = *size / block_bytes * block_bytes;
-    const Result<Bytes> block = (*files)->read(name, begin, block_bytes);
-    if (!block) return block.error();
-    std::size_t offset = 0;
-    while (const std::optional<Fragment> fragment = fragment_at(*block, offset)) {
-      offset = fragment->end;
-    }
-    if (fits_another_length(*block, offset)) {
-      return Error{Errc::corrupt, (*files)->path_of(name) + " has a damaged length at offset " +
-                                      std::to_string(begin + offset)};
-    }
-  }
-  // RocksDB reports a manifest that is missing.
-  if (std::ranges::count(*names, *current) == 0) return std::optional<std::string>();
-  const auto torn = visit_records(**files, *current, [](BytesView) {});
-  if (!torn) return torn.error();
-  return *torn ? std::optional(*current) : std::nullopt;
-}
-
-Result<std::optional<std::uint64_t>> visit_records(
-    const FileSystem& files, const std::string& name,
-    const std::function<void(BytesView record)>& visit) {
-  Bytes record;
-  std::optional<std::uint64_t> unfinished;  // Where `record` begins, until it has ended.
-  for (std::uint64_t begin = 0;; begin += block_bytes) {
-    const Result<Bytes> block = files.read(name, begin, block_bytes);
-    if (!block) return block.error();
-    for (std::size_t at = 0; at < block->size() && block_bytes - at >= header_bytes;) {
-      const std::optional<Fragment> fragment = fragment_at(*block, at);
-      if (!fragment) {
-        const Result<void> torn = check_torn(files, name, begin, at, record);
-        if (!torn) return torn.error();
-        return std::optional(unfinished.value_or(begin + at));
-      }
-      if (fragment->begins_record() == unfinished.has_value()) {
-        return rotten_manifest(files.path_of(name), begin + at);
-      }
-      if (!unfinished) unfinished = begin + at;
-      record.append(*block, at + header_bytes, fragment->end - at - header_bytes);
-      if (fragment->ends_record()) {
-        visit(record);
-        record.clear();
-        unfinished.reset();
-      }
-      at = fragment->end;
-    }
-    if (block->size() < block_bytes) return unfinished;
-  }
-}
-
-void append_record(Bytes& file, BytesView record) {
-  for (bool begins = true; begins || !record.empty(); begins = false) {
-    if (end_of_block(file.size()) - file.size() < header_bytes) {
-      file.resize(end_of_block(file.size()));
-    }
-    const BytesView part = record.substr(0, end_of_block(file.size()) - file.size() - header_bytes);
-    record.remove_prefix(part.size());
-    const Type type =
-        record.empty() ? (begins ? Type::full : Type::last) : (begins ? Type::first : Type::middle);
-    const Bytes summed = Bytes(1, static_cast<char>(type)).append(part);
-    util::Writer(file).u32(std::rotr(util::crc32c(summed), 15) + crc_mask);
-    util::Writer(file).u16(static_cast<std::uint16_t>(part.size()));
-    file += summed;
-  }
 }
 
 Bytes wal_mark(std::uint64_t random) {

@@ -1,16 +1,14 @@
-// Tells the end of a write-ahead log or manifest that a power cut has torn from damaged records.
+// Tells the end of a write-ahead log that a power cut has torn from damaged records.
 #pragma once
 
 #include <cstddef>
 #include <cstdint>
-#include <functional>
 #include <optional>
 #include <string>
 #include <string_view>
 
 #include <libraft/error.hpp>
 #include <libraft/types.hpp>
-#include "storage/file_system.hpp"
 #include "util/log.hpp"
 
 namespace raft::storage {
@@ -34,21 +32,6 @@ inline constexpr std::string_view wal_ending = ".log";
 /// record can be torn, and that each begins with a wal_mark(). Errors: corrupt names the file and
 /// the damaged place, and changes nothing; storage_failed.
 Result<void> mend_wal(const std::string& folder, const util::Log& log);
-
-/// A database's manifest has the format of a write-ahead log. RocksDB takes a damaged length there
-/// for a torn end too, forgets the tables that later records name, and deletes them. This function
-/// reports it and other damage, as corrupt, and changes nothing. Returns the name of the manifest
-/// in force if its end looks torn.
-Result<std::optional<std::string>> check_manifests(const std::string& folder);
-
-/// Visits the whole records of a manifest, and returns where its torn end begins, if it has one: a
-/// record that was cut short or has a sector of zeros, and that no valid record follows, except in
-/// its own keys. Errors: corrupt for all other damage; storage_failed.
-Result<std::optional<std::uint64_t>> visit_records(
-    const FileSystem& files, const std::string& name,
-    const std::function<void(BytesView record)>& visit);
-/// Appends a record to the content of such a file.
-void append_record(Bytes& file, BytesView record);
 
 /// The log data with which each batch of a database begins, the same in all of a file. No client
 /// knows the number.
