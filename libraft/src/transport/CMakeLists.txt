@@ -6,6 +6,9 @@ raft_layer(wire TOGETHER
     links/backoff.cpp
     links/bulk_links.cpp
     links/connection.cpp
+    links/control_dialling.cpp
+    links/control_gossip.cpp
+    links/control_handshakes.cpp
     links/control_links.cpp
     links/ending.cpp
     links/introductions.cpp
