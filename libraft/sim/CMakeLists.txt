@@ -25,7 +25,9 @@ raft_layer(sim TOGETHER SOURCES
   network/connection.cpp network/network.cpp network/packet.cpp network/path.cpp network/pipe.cpp
   network/simulated_transport.cpp network/stream.cpp
   report/summary.cpp report/timeline.cpp report/trace_text.cpp
-  run/liveness.cpp run/profile.cpp run/script.cpp run/settings.cpp run/shrink.cpp run/simulation.cpp
+  run/liveness.cpp run/liveness_idle.cpp run/liveness_majority.cpp run/liveness_progress.cpp
+  run/liveness_repair.cpp run/liveness_time.cpp
+  run/profile.cpp run/script.cpp run/settings.cpp run/shrink.cpp run/simulation.cpp
   test_cluster/controls.cpp test_cluster/fault_injector.cpp test_cluster/progress.cpp
   test_cluster/simulated_port.cpp test_cluster/story.cpp test_cluster/tasks.cpp
   test_cluster/test_cluster.cpp test_cluster/verdict.cpp

@@ -1,6 +1,8 @@
 // Checks what a cluster must do once the faults have stopped (V1 to V5, V9), each within its bound.
 #pragma once
 
+#include <algorithm>
+#include <chrono>
 #include <cstdint>
 #include <deque>
 #include <set>
@@ -56,8 +58,23 @@ class Liveness {
   void lets_hours_pass();  ///< D13: a session lasts an hour, and no longer.
 
  private:
+  // The bounds are in election timeouts T of the run, which may be as short as 120 ms. Durations
+  // that do not depend on T are added.
+
+  /// Windows may hold a single entry, which takes two syncs and two network delays. A refused
+  /// snapshot is offered again after a pause. And a node with an empty directory is first removed,
+  /// added and promoted.
+  static constexpr Duration catching_up = std::chrono::seconds(30);
+  /// After failures the next snapshot waits for up to 32 T, and may fail once more.
+  static constexpr int snapshot_pauses = 64;
+  /// The latencies of disks, network and workers that one command needs, summed up.
+  static constexpr Duration some_steps = std::chrono::milliseconds(500);
+
   template <class Condition>
-  bool all_groups(Condition condition) const;
+  bool all_groups(Condition condition) const {
+    const std::vector<GroupId> groups = world_.groups();
+    return std::all_of(groups.begin(), groups.end(), condition);
+  }
   bool is_member(NodeId id) const;
   bool choose_core();
   bool is_fit(NodeId id) const;
