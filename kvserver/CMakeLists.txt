@@ -14,10 +14,11 @@ add_library(kvserver_http STATIC EXCLUDE_FROM_ALL
   api/events.cpp api/help.cpp api/json.cpp api/json_text.cpp api/keys.cpp api/lists.cpp
   api/metrics.cpp api/openapi.cpp api/process_usage.cpp api/refusals.cpp api/request_log.cpp
   api/routes.cpp api/service.cpp api/target.cpp api/tokens.cpp api/ui/dashboard.cpp api/watch.cpp
-  cache/admission.cpp cache/backups.cpp cache/cache.cpp cache/claims.cpp cache/group_backend.cpp
-  cache/housekeeper.cpp cache/job.cpp cache/listing.cpp cache/marking.cpp cache/proposals.cpp
-  cache/read_marks.cpp cache/reads.cpp cache/scheduler.cpp cache/wait_queues.cpp cache/watchers.cpp
-  cache/watching.cpp cache/writes.cpp
+  cache/admission.cpp cache/backups.cpp cache/cache.cpp cache/claims.cpp cache/dead_space.cpp
+  cache/group_backend.cpp cache/housekeeper.cpp cache/job.cpp cache/listing.cpp cache/marking.cpp
+  cache/proposals.cpp cache/read_marks.cpp cache/reads.cpp cache/scheduler.cpp
+  cache/spare_memory.cpp cache/wait_queues.cpp cache/watchers.cpp cache/watching.cpp
+  cache/writes.cpp
   diagnosis/diagnosis.cpp
   http/client.cpp http/client_socket.cpp http/http_server.cpp http/io_loop.cpp http/pipeline.cpp
   http/problem.cpp http/request_reader.cpp http/response.cpp http/session.cpp http/silence.cpp

@@ -1,7 +1,5 @@
 #include "kvserver/cache/housekeeper.hpp"
 
-#include <unistd.h>
-
 #include <algorithm>
 #include <atomic>
 #include <boost/asio/as_tuple.hpp>
@@ -11,12 +9,12 @@
 #include <boost/asio/post.hpp>
 #include <boost/asio/steady_timer.hpp>
 #include <chrono>
-#include <fstream>
 #include <memory>
 #include <utility>
 #include <vector>
 
 #include <libraft/settings.hpp>
+#include "kvserver/cache/spare_memory.hpp"
 #include "kvserver/store/heap.hpp"
 #include "kvserver/store/machine.hpp"
 
@@ -33,129 +31,11 @@ constexpr raft::Duration pause_max = std::chrono::milliseconds(500);
 constexpr raft::Duration proposal_deadline = std::chrono::seconds(5);
 constexpr raft::Duration marks_interval = std::chrono::milliseconds(25);
 
-// The store's files are worth rewriting only if the data has shrunk by at least this many bytes.
-constexpr std::uint64_t dead_bytes_min = std::uint64_t{4} << 20;
 // Status::shortage means a lack of either disk space or file descriptors. With this many bytes
 // free, disk space is assumed not to be the cause.
 constexpr std::uint64_t ample_bytes = std::uint64_t{1} << 30;
-// While the data is still shrinking, rewriting the store's files is delayed for this many calls of
-// DeadSpace::look().
-constexpr unsigned shrinking_looks_max = 10;
-constexpr raft::Duration space_interval = std::chrono::seconds(1);
-// The node measures its free space only between writes of the log. So it can report a shortage that
-// has ended, for up to this time plus the duration of one write.
-constexpr raft::Duration shortage_delay_max = std::chrono::seconds(3);
-
-// Heap defragmentation (Store::repack()) stops after this many passes that free no memory. One pass
-// is not enough: if the heap's gaps are small, the first pass only merges them, and the second pass
-// frees pages.
-constexpr unsigned futile_passes_max = 2;
 
 }  // namespace
-
-bool DeadSpace::look(std::uint64_t bytes, bool is_short, raft::Duration sync_time) {
-  const bool may_be_own = since_rewrite_ && *since_rewrite_ <= shortage_delay_max + sync_time;
-  const bool needs_space = is_short && !may_be_own;
-  if (since_rewrite_) *since_rewrite_ += space_interval;
-  const bool is_shrinking = bytes < std::exchange(last_, bytes);
-  note_peak(bytes);
-  const bool is_worth_it = (needs_space || bytes < peak_ / 2) && peak_ - bytes >= dead_bytes_min;
-  looks_dead_ = is_worth_it ? looks_dead_ + 1 : 0;
-  // Rewrite the files once for each disk space shortage, even if the data has not shrunk.
-  // Overwriting a value leaves garbage in the files without reducing `bytes`.
-  const bool is_new_shortage = needs_space && !std::exchange(has_rewritten_for_shortage_, true);
-  if (!is_new_shortage && looks_dead_ < (is_shrinking ? shrinking_looks_max : 2)) return false;
-  peak_ = bytes;
-  note_rewrite();  // It may end before the next call.
-  return true;
-}
-
-std::uint64_t SpareMemory::measure() const {
-  std::uint64_t mapped = 0;
-  std::uint64_t resident = 0;
-  std::uint64_t of_files = 0;
-  if (!(std::ifstream("/proc/self/statm") >> mapped >> resident >> of_files)) return 0;
-  const std::uint64_t bytes = (resident - of_files) * static_cast<std::uint64_t>(::getpagesize());
-  return bytes - std::min(bytes, store_.state().bytes);
-}
-
-SpareMemory::Next SpareMemory::step() {
-  return uses_jemalloc() ? step_with_jemalloc() : step_with_glibc();
-}
-
-// jemalloc returns whole pages by itself, and no repacking wins back its rounding to size classes.
-// So only the gaps within its pages count.
-SpareMemory::Next SpareMemory::step_with_jemalloc() {
-  if (!cursor_) {
-    const std::uint64_t spare = measure();
-    const std::uint64_t gaps = spare > allowance_ ? heap_gap_bytes().value_or(spare) : 0;
-    if (gaps < margin()) {
-      passes_ = 0;
-      return Next::rest;
-    }
-    note_spare(gaps);
-    begin_pass_unless_futile();
-  }
-  return repack() == Next::rest ? Next::rest : Next::go_on;
-}
-
-// Frees memory in two ways: repacking moves records to close small gaps in the heap, and trimming
-// releases whole free pages. A trim is requested after every margin() repacked bytes.
-SpareMemory::Next SpareMemory::step_with_glibc() {
-  if (has_data_shrunk()) return Next::trim;
-  const std::uint64_t spare = measure();
-  const bool has_trimmed = !lowest_;
-  lowest_ = std::min(lowest_.value_or(spare), spare);
-  note_spare(spare);
-  if (spare <= allowance_) {
-    cursor_.reset();
-    lowest_ = 0;
-    passes_ = 0;
-    return Next::rest;
-  }
-  if (has_trimmed && !cursor_) begin_pass_unless_futile();
-  const Next next = spare >= *lowest_ + margin() ? Next::trim : repack();
-  if (next == Next::trim) {
-    lowest_.reset();
-    moved_ = 0;
-  }
-  return next;
-}
-
-// Smaller changes in spare memory are ignored. A trim visits every gap of the heap and a pass every
-// record, so a large store must get no more of them than a small one.
-std::uint64_t SpareMemory::margin() const {
-  return std::max(allowance_ / 5, store_.state().bytes / (uses_jemalloc() ? 16 : 8));
-}
-
-void SpareMemory::note_spare(std::uint64_t bytes) {
-  if (std::max(bytes, settled_) - std::min(bytes, settled_) < margin()) return;
-  settled_ = bytes;
-  passes_ = 0;
-}
-
-void SpareMemory::begin_pass_unless_futile() {
-  if (passes_ >= futile_passes_max) return;
-  cursor_.emplace();
-  ++passes_;
-}
-
-// Whether the data has shrunk enough to trim the heap again.
-bool SpareMemory::has_data_shrunk() {
-  const std::uint64_t bytes = store_.state().bytes;
-  data_peak_ = std::max(data_peak_, bytes);
-  if (data_peak_ - bytes < margin() / 4) return false;
-  data_peak_ = bytes;
-  return true;
-}
-
-SpareMemory::Next SpareMemory::repack() {
-  const std::optional<std::size_t> moved = cursor_ ? store_.repack(*cursor_) : std::nullopt;
-  if (!moved) return Next::rest;
-  moved_ += *moved;
-  if (cursor_->empty()) cursor_.reset();
-  return cursor_ && moved_ < margin() ? Next::go_on : Next::trim;
-}
 
 Housekeeper::Housekeeper(Cache& cache, std::uint64_t stored_bytes,
                          std::function<void(const std::string&)> warn)

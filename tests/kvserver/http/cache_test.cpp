@@ -7,6 +7,7 @@
 #include <chrono>
 #include <future>
 
+#include "kvserver/cache/dead_space.hpp"
 #include "kvserver/cache/housekeeper.hpp"
 #include "tests/kvserver/http/fake_backend.hpp"
 #include "tests/kvserver/http/raw_client.hpp"

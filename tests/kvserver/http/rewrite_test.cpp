@@ -6,7 +6,7 @@
 
 #include <catch2/catch.hpp>
 
-#include "kvserver/cache/housekeeper.hpp"
+#include "kvserver/cache/dead_space.hpp"
 
 namespace kv::rewrite_cases {
 namespace {

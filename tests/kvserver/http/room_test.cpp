@@ -7,7 +7,7 @@
 #include <fstream>
 #include <set>
 
-#include "kvserver/cache/housekeeper.hpp"
+#include "kvserver/cache/dead_space.hpp"
 #include "kvserver/daemon/cores.hpp"
 #include "kvserver/daemon/data_folder.hpp"
 #include "kvserver/daemon/system.hpp"

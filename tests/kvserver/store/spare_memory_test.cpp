@@ -6,7 +6,7 @@
 #include <vector>
 
 #include "bounded.hpp"
-#include "kvserver/cache/housekeeper.hpp"
+#include "kvserver/cache/spare_memory.hpp"
 #include "kvserver/store/heap.hpp"
 
 namespace kv::eviction_cases::memory {
