@@ -25,7 +25,8 @@ add_library(kvserver_http STATIC EXCLUDE_FROM_ALL
   http/tls.cpp http/tls_filter.cpp
   input/base64.cpp input/characters.cpp input/lines.cpp input/paths.cpp input/values.cpp
   legacy/converter.cpp
-  config/exit_code.cpp config/options.cpp config/settings.cpp config/usage.cpp
+  config/exit_code.cpp config/option_checks.cpp config/option_warnings.cpp config/options.cpp
+  config/settings.cpp config/usage.cpp
   daemon/app.cpp daemon/caretaker.cpp daemon/cores.cpp daemon/data_folder.cpp daemon/file_watch.cpp
   daemon/find_cluster.cpp daemon/host_names.cpp daemon/joining.cpp daemon/next_start.cpp
   daemon/replacing.cpp daemon/secrets.cpp daemon/shutdown.cpp daemon/system.cpp
