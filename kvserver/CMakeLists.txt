@@ -27,9 +27,10 @@ add_library(kvserver_http STATIC EXCLUDE_FROM_ALL
   legacy/converter.cpp
   config/exit_code.cpp config/option_checks.cpp config/option_warnings.cpp config/options.cpp
   config/settings.cpp config/usage.cpp
-  daemon/app.cpp daemon/caretaker.cpp daemon/cores.cpp daemon/data_folder.cpp daemon/file_watch.cpp
-  daemon/find_cluster.cpp daemon/host_names.cpp daemon/joining.cpp daemon/next_start.cpp
-  daemon/replacing.cpp daemon/secrets.cpp daemon/shutdown.cpp daemon/system.cpp
+  daemon/advice.cpp daemon/app.cpp daemon/caretaker.cpp daemon/cores.cpp daemon/data_folder.cpp
+  daemon/file_watch.cpp daemon/find_cluster.cpp daemon/host_names.cpp daemon/joining.cpp
+  daemon/next_start.cpp daemon/raft_options.cpp daemon/replacing.cpp daemon/secret_reloader.cpp
+  daemon/secrets.cpp daemon/shutdown.cpp daemon/system.cpp
   commands/authority.cpp commands/bench.cpp commands/certificates.cpp commands/offline.cpp)
 target_compile_definitions(kvserver_http PRIVATE KVSERVER_VERSION="${PROJECT_VERSION}")
 target_link_libraries(kvserver_http

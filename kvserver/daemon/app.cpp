@@ -8,17 +8,14 @@
 #include <boost/asio/detached.hpp>
 #include <boost/asio/io_context.hpp>
 #include <boost/asio/post.hpp>
-#include <boost/asio/signal_set.hpp>
 #include <boost/asio/use_awaitable.hpp>
 #include <cerrno>
 #include <csignal>
 #include <cstdio>
 #include <cstdlib>
-#include <filesystem>
 #include <memory>
 #include <optional>
 #include <string>
-#include <system_error>
 #include <utility>
 
 #include <libraft/node.hpp>
@@ -28,15 +25,17 @@
 #include "kvserver/cache/group_backend.hpp"
 #include "kvserver/cache/housekeeper.hpp"
 #include "kvserver/config/exit_code.hpp"
+#include "kvserver/daemon/advice.hpp"
 #include "kvserver/daemon/caretaker.hpp"
 #include "kvserver/daemon/cores.hpp"
 #include "kvserver/daemon/data_folder.hpp"
-#include "kvserver/daemon/file_watch.hpp"
 #include "kvserver/daemon/find_cluster.hpp"
 #include "kvserver/daemon/host_names.hpp"
 #include "kvserver/daemon/joining.hpp"
 #include "kvserver/daemon/next_start.hpp"
+#include "kvserver/daemon/raft_options.hpp"
 #include "kvserver/daemon/replacing.hpp"
+#include "kvserver/daemon/secret_reloader.hpp"
 #include "kvserver/daemon/secrets.hpp"
 #include "kvserver/daemon/shutdown.hpp"
 #include "kvserver/daemon/system.hpp"
@@ -48,10 +47,6 @@ namespace kv {
 namespace {
 
 namespace asio = boost::asio;
-using boost::system::error_code;
-
-// What a command has besides key and value, generously.
-constexpr std::size_t command_overhead = key_bytes_max + 256;
 
 // Bodies of membership requests, however small values are.
 constexpr std::size_t document_bytes_max = std::size_t{4} << 10;
@@ -59,24 +54,8 @@ constexpr std::size_t document_bytes_max = std::size_t{4} << 10;
 // Room for the largest value in base64.
 constexpr std::size_t batch_bytes_max = std::size_t{6} << 20;
 
-const std::string conflict_advice =
-    "; to go on with that, start this node with --bootstrap instead of --join; to join, give it an "
-    "empty directory with --data";
-
-// A thin volume or a network file system may find only at a sync that it has no space.
-const std::string failed_sync_advice =
-    "; add space, check the file system with fsck, mount it again, and start this node";
-
 Failure failure_of(const raft::Error& error) {
   return {exit_code_of(error.code), error.detail, error.cause};
-}
-
-// To read a pipe again would block the node.
-bool can_watch(const std::vector<std::string>& files) {
-  return !files.empty() && std::ranges::all_of(files, [](const std::string& file) {
-    std::error_code ignored;
-    return std::filesystem::is_regular_file(file, ignored);
-  });
 }
 
 const char* allocator() {
@@ -90,7 +69,8 @@ class App {
         launch_(launch),
         log_(options_.log.format, options_.log.levels),
         shutdown_(context_, log_),
-        hangups_(context_, SIGHUP) {
+        reloader_(context_, options_, log_,
+                  {[this] { return node_->reload_tls(); }, [this] { use_reloaded_secrets(); }}) {
     if (!configuration.only_checks)
       log_.info(version_line() + " starts: " + security() + ", " + allocator());
     for (const std::string& line : configuration.warnings) log_.warning(line);
@@ -107,8 +87,8 @@ class App {
   }
 
   int run(const Configuration& configuration) {
-    watch_hangups();
-    watch_secrets();
+    reloader_.watch_hangups();
+    reloader_.watch_secrets();
     if (Failure failure = open()) {
       failure.text += advice(failure.exit_code, failure.cause);
       return end(failure);
@@ -155,55 +135,33 @@ class App {
   }
 
   Failure open_node() {
-    auto node = raft::Node::open(context_, node_options(), &legacy::converter());
+    raft::NodeOptions options = node_options(options_, data_, log_);
+    options.on_failure = [this](raft::GroupId, const raft::Error& error) { fail(error); };
+    auto node = raft::Node::open(context_, std::move(options), &legacy::converter());
     if (!node) return failure_of(node.error());
     node_ = *std::move(node);
     return {};
   }
 
   Failure read_secrets() {
-    if (Failure failure = kv::read_secrets(options_, secrets_)) return failure;
-    for (const std::string& warning : secrets_.warnings) log_.warning(warning);
+    if (Failure failure = reloader_.read()) return failure;
     auto contacts = read_contacts(options_);
     if (!contacts) return {exit_code::usage, contacts.error().detail};
     contacts_ = *std::move(contacts);
     return {};
   }
 
-  // All files of TLS are good, or none is used.
-  Failure reload_certificates(std::vector<std::string>& warnings) {
-    Secrets read;
-    if (Failure failure = read_certificates(options_, read)) return failure;
-    if (options_.tls && !options_.tls->authority.empty()) {
-      const auto accepted = node_->reload_tls();
-      if (!accepted) return {exit_code::usage, accepted.error().detail};
-    }
-    secrets_.tls = std::move(read.tls);
-    secrets_.expiry = std::move(read.expiry);
-    warnings.insert(warnings.end(), read.warnings.begin(), read.warnings.end());
-    return {};
-  }
-
-  Failure reload_tokens(std::vector<std::string>& warnings) {
-    if (!secrets_.tokens) return {};
-    if (is_being_written(options_.token_file)) {
-      return {exit_code::usage, "another process still writes " + options_.token_file};
-    }
-    const auto [tokens, outcome] = secrets_.tokens->reload(options_.token_file);
-    if (tokens) secrets_.tokens = tokens;
-    if (outcome) {
-      warnings = tokens->warnings();
-      return {};
-    }
-    if (tokens) log_.warning("what was deleted from " + options_.token_file + " is revoked");
-    return {exit_code::usage, outcome.error().detail};
+  void use_reloaded_secrets() {
+    serve_with_secrets();
+    show_file_errors();
   }
 
   void serve_with_secrets() {
-    server_->set_tls(secrets_.tls);
-    counters_.certificate = secrets_.expiry;
-    service_->set_tokens(secrets_.tokens);
-    service_->set_certified_names(certified_names(secrets_.tls));
+    const Secrets& secrets = reloader_.secrets();
+    server_->set_tls(secrets.tls);
+    counters_.certificate = secrets.expiry;
+    service_->set_tokens(secrets.tokens);
+    service_->set_certified_names(certified_names(secrets.tls));
   }
 
   Failure open_folder() {
@@ -258,53 +216,6 @@ class App {
     return {};
   }
 
-  raft::NodeOptions node_options() {
-    raft::NodeOptions options;
-    options.id = options_.node;
-    options.data_dir = data_;
-    options.store_dirs = {data_ + "/kv"};
-    options.listen = to_string(options_.raft);
-    options.advertise = options_.advertise_raft;
-    if (options_.tls && !options_.tls->authority.empty()) options.tls = options_.tls;
-    options.trusts_network = options_.is_insecure;
-    options.log_level = options_.log.levels.lowest();
-    options.log = log_.sink();
-    options.on_failure = [this](raft::GroupId, const raft::Error& error) { fail(error); };
-    return options;
-  }
-
-  raft::GroupOptions group_options(raft::Founding founding) const {
-    raft::GroupOptions options;
-    options.founding = std::move(founding);
-    options.founding.adds_backup_age = !options_.keep_ttls;
-    options.attributes = http_address();
-    // The other founders tell their HTTP addresses once the cluster has a leader.
-    for (raft::InitialMember& member : options.founding.initial_members) {
-      if (member.id == options_.node) member.attributes = options.attributes;
-    }
-    options.machine_version = machine_version;
-    // The cache's versions 4 to 6 came with libraft's versions 3 to 5.
-    if (const auto held = options_.hold_version) {
-      options.hold_version = {std::min(*held - 1, raft::newest_library_version), *held};
-    }
-    options.integrity.compare = true;
-    options.integrity.compare_every = options_.compare_every;
-    options.integrity.heal = true;
-    options.priority = options_.priority;
-    options.probe_members = true;
-    options.thrifty = !options_.send_to_all;
-    options.hand_over_when_slow = !options_.keep_slow_leader;
-    options.timing.heartbeat = options_.heartbeat;
-    options.timing.election_timeout = options_.election_timeout;
-    options.limits.command_bytes_max =
-        std::max(options.limits.command_bytes_max, options_.value_bytes_max + command_overhead);
-    options.limits.log_cache_bytes = options_.log_cache_bytes;
-    options.retention = options_.retention;
-    // A restart replays at most three million entries for each GB of the snapshot.
-    options.retention.snapshot_bytes_per_entry = 512;
-    return options;
-  }
-
   asio::awaitable<void> begin() {
     auto founding = co_await joining_->decide();
     if (!founding || shutdown_.has_begun()) co_return;
@@ -323,7 +234,7 @@ class App {
 
   // To read the log and restore the store may take minutes, in which clients and signals are heard.
   asio::awaitable<bool> start_group(raft::Founding founding) {
-    const raft::GroupOptions options = group_options(std::move(founding));
+    const raft::GroupOptions options = group_options(options_, std::move(founding), http_address());
     raft::Result<raft::Group*> group = nullptr;
     const auto recover = [&]() -> asio::awaitable<void> {
       group = node_->start_group(options, store_->machine());
@@ -409,23 +320,6 @@ class App {
               raft::to_string(status.last_index));
   }
 
-  void watch_hangups() {
-    hangups_.async_wait([this](error_code error, int) {
-      if (error) return;
-      reload_error_.clear();  // A signal always gets an answer in the log.
-      reload("SIGHUP");
-      watch_hangups();
-    });
-  }
-
-  // Called before the files are first read, so that no change is missed.
-  void watch_secrets() {
-    const std::vector<std::string> files = secret_files(options_);
-    if (!can_watch(files)) return;
-    file_watch_.emplace(files,
-                        [this] { asio::post(context_, [this] { reload("changed on disk"); }); });
-  }
-
   void watch_next_start(const Configuration& configuration) {
     const std::vector<std::string> arguments(launch_.words.begin() + 1, launch_.words.end());
     next_start_.emplace(configuration, arguments, *node_, [this](std::string found) {
@@ -439,26 +333,7 @@ class App {
   }
 
   void show_file_errors() {
-    counters_.has_unusable_files = !reload_error_.empty() || !start_error_.empty();
-  }
-
-  // Files are small, so this may be done where everything runs.
-  void reload(const std::string& cause) {
-    if (secret_files(options_).empty()) return log_.info(cause + ": there is nothing to reload");
-    std::vector<std::string> warnings;
-    std::string error = reload_tokens(warnings).text;
-    if (const Failure failure = reload_certificates(warnings)) {
-      error += (error.empty() ? "" : "; ") + failure.text;
-    }
-    serve_with_secrets();
-    const bool is_repeated = std::exchange(reload_error_, error) == error;
-    show_file_errors();
-    // The error may pass by itself, as when a certificate is not valid yet.
-    if (!error.empty() && file_watch_) file_watch_->repeat();
-    if (!error.empty() && is_repeated) return;
-    for (const std::string& warning : warnings) log_.warning(warning);
-    if (!error.empty()) return log_.error(cause + ": the former files stay in use: " + error);
-    log_.info(cause + ": files of TLS and tokens reloaded");
+    counters_.has_unusable_files = reloader_.has_error() || !start_error_.empty();
   }
 
   // What libraft says when the group cannot go on.
@@ -479,15 +354,9 @@ class App {
                   joining_->advice(error));
   }
 
-  // For a node that ends because its files are damaged, or are not those of its member.
   std::string advice(int code, raft::Cause cause, bool is_refused = false) const {
-    if (code == exit_code::storage && cause == raft::Cause::no_space) return failed_sync_advice;
-    const bool is_damaged = code == exit_code::storage || code == exit_code::data_missing;
-    const bool has_files = !options_.dev && node_files(options_.data).has_data();
-    if (!has_files || !(is_damaged || is_refused)) return {};
     FailedNode node{launch_.words, {}, joining_ && joining_->is_founding(), is_refused};
-    if (group_ != nullptr) node.membership = group_->status().membership.membership;
-    return replacement_advice(options_, node);
+    return failure_advice(options_, code, cause, std::move(node), group_);
   }
 
   int end(const Failure& failure) {
@@ -520,18 +389,15 @@ class App {
   HttpCounters counters_;
   asio::io_context context_{1};
   Shutdown shutdown_;
-  asio::signal_set hangups_;
-  std::optional<FileWatch> file_watch_;
-  std::string reload_error_;  // Of the last reload; empty if that has worked.
-  std::string start_error_;   // Why the next start would fail; empty if it would not.
+  SecretReloader reloader_;
+  std::string start_error_;  // Why the next start would fail; empty if it would not.
 
   // In the order in which they are made; each needs those above.
   std::unique_ptr<TemporaryFolder> temporary_;
   std::string data_;
   std::unique_ptr<HttpListener> listener_;
   std::string listening_;  // The listener's real address.
-  Secrets secrets_;
-  Contacts contacts_;  // Of the cluster to join.
+  Contacts contacts_;      // Of the cluster to join.
   std::unique_ptr<Store> store_;
   std::uint64_t data_bytes_max_ = 0;
   std::unique_ptr<raft::Node> node_;
