@@ -14,19 +14,23 @@ add_library(kvserver_http STATIC EXCLUDE_FROM_ALL
   api/events.cpp api/help.cpp api/json.cpp api/json_text.cpp api/keys.cpp api/lists.cpp
   api/metrics.cpp api/openapi.cpp api/process_usage.cpp api/refusals.cpp api/request_log.cpp
   api/routes.cpp api/service.cpp api/target.cpp api/tokens.cpp api/ui/dashboard.cpp api/watch.cpp
-  cache/admission.cpp cache/cache.cpp cache/claims.cpp cache/group_backend.cpp
-  cache/housekeeper.cpp cache/job.cpp cache/proposals.cpp cache/read_marks.cpp cache/reads.cpp
-  cache/scheduler.cpp cache/wait_queues.cpp cache/watchers.cpp cache/writes.cpp
+  cache/admission.cpp cache/backups.cpp cache/cache.cpp cache/claims.cpp cache/dead_space.cpp
+  cache/group_backend.cpp cache/housekeeper.cpp cache/job.cpp cache/listing.cpp cache/marking.cpp
+  cache/proposals.cpp cache/read_marks.cpp cache/reads.cpp cache/scheduler.cpp
+  cache/spare_memory.cpp cache/wait_queues.cpp cache/watchers.cpp cache/watching.cpp
+  cache/writes.cpp
   diagnosis/diagnosis.cpp
   http/client.cpp http/client_socket.cpp http/http_server.cpp http/io_loop.cpp http/pipeline.cpp
   http/problem.cpp http/request_reader.cpp http/response.cpp http/session.cpp http/silence.cpp
   http/tls.cpp http/tls_filter.cpp
   input/base64.cpp input/characters.cpp input/lines.cpp input/paths.cpp input/values.cpp
   legacy/converter.cpp
-  config/exit_code.cpp config/options.cpp config/settings.cpp config/usage.cpp
-  daemon/app.cpp daemon/caretaker.cpp daemon/cores.cpp daemon/data_folder.cpp daemon/file_watch.cpp
-  daemon/find_cluster.cpp daemon/host_names.cpp daemon/joining.cpp daemon/next_start.cpp
-  daemon/replacing.cpp daemon/secrets.cpp daemon/shutdown.cpp daemon/system.cpp
+  config/exit_code.cpp config/option_checks.cpp config/option_warnings.cpp config/options.cpp
+  config/settings.cpp config/usage.cpp
+  daemon/advice.cpp daemon/app.cpp daemon/caretaker.cpp daemon/cores.cpp daemon/data_folder.cpp
+  daemon/file_watch.cpp daemon/find_cluster.cpp daemon/host_names.cpp daemon/joining.cpp
+  daemon/next_start.cpp daemon/raft_options.cpp daemon/replacing.cpp daemon/secret_reloader.cpp
+  daemon/secrets.cpp daemon/shutdown.cpp daemon/system.cpp
   commands/authority.cpp commands/bench.cpp commands/certificates.cpp commands/offline.cpp)
 target_compile_definitions(kvserver_http PRIVATE KVSERVER_VERSION="${PROJECT_VERSION}")
 target_link_libraries(kvserver_http

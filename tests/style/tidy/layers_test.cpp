@@ -53,6 +53,14 @@ TEST_CASE("the rules of the layers refuse what they should", "[tidy][layers]") {
       {"libraft/src/storage/rocks/storage_thread.cpp", "mutex", true},
       {"libraft/src/replica/replica.cpp", "transport/frame.hpp", false},
       {"libraft/src/replica/replica.cpp", "mutex", false},
+      {"libraft/src/replica/replica.cpp", "replica/members/upkeep.hpp", true},
+      {"libraft/src/replica/replica.cpp", "replica/bootstrap/founding.hpp", false},
+      {"libraft/src/replica/context.hpp", "replica/versions.hpp", true},
+      {"libraft/src/replica/context.hpp", "replica/requests/callers.hpp", false},
+      {"libraft/src/replica/lifecycle/first_state.cpp", "replica/context.hpp", false},
+      {"libraft/src/replica/repair/repair.hpp", "replica/snapshots/snapshots.hpp", true},
+      {"libraft/src/replica/snapshots/snapshots.hpp", "replica/repair/repair.hpp", false},
+      {"libraft/src/replica/unknown/file.cpp", "replica/ports.hpp", false},
       {"libraft/src/replica/host/host.cpp", "storage/rocks/wal_tail.hpp", false},
       {"libraft/src/storage/log_store.cpp", "storage/rocks/posix_files.hpp", false},
       {"libraft/src/storage/rocks/rocks_engine.cpp", "map/rocks/map_folder.hpp", false},
@@ -113,6 +121,7 @@ TEST_CASE("the rules of the layers refuse what they should", "[tidy][layers]") {
 TEST_CASE("deterministic layers use no clock, thread or chance", "[tidy][layers]") {
   CHECK(why_not_line("libraft/src/core/core.cpp", "auto t = std::chrono::steady_clock::now();"));
   CHECK(why_not_line("libraft/src/replica/reads.cpp", "std::mutex mutex_;"));
+  CHECK(why_not_line("libraft/src/replica/status.cpp", "return context_.ports.driver.now();"));
   CHECK(why_not_line("libraft/sim/world/world.cpp", "std::unordered_map<int, int> m;"));
   CHECK_FALSE(why_not_line("libraft/src/transport/tcp/connection.cpp", "std::random_device seed;"));
   CHECK_FALSE(why_not_line("libraft/src/core/core.cpp", "Duration since{0};"));
