@@ -125,9 +125,7 @@ void Nemesis::perform(const Action& action, GroupId group) {
       return move(action, node);
     case ActionKind::upgrade:
     case ActionKind::downgrade:
-      if (action.kind == ActionKind::downgrade && world_.subject().upgrades_one_way) return;
-      world_.install_release(node, action.kind == ActionKind::downgrade);
-      return start_later(node, millis);
+      return change_release(node, action.kind == ActionKind::downgrade, millis);
     case ActionKind::rot:
     case ActionKind::wipe:
     case ActionKind::roll_back:
@@ -370,6 +368,12 @@ void Nemesis::fill_disk(NodeId id, Duration duration) {
     again.disk->faults().set_full(false);
     again.disk_weather->is_full = false;
   });
+}
+
+void Nemesis::change_release(NodeId id, bool is_old, Duration downtime) {
+  if (is_old && world_.subject().upgrades_one_way) return;
+  world_.install_release(id, is_old);
+  start_later(id, downtime);
 }
 
 void Nemesis::start_later(NodeId id, Duration delay) {

@@ -41,6 +41,7 @@ class Nemesis {
   void block_between(std::uint64_t side, NodeId common);
   void fail_reads(NodeId id, Duration duration);
   void fill_disk(NodeId id, Duration duration);
+  void change_release(NodeId id, bool is_old, Duration downtime);
   void start_later(NodeId id, Duration delay);
   void move(const Action& action, NodeId id);
   /// Carries out the loss of a directory if the rest of the cluster can bear it.

@@ -84,7 +84,9 @@ TEST_CASE("a leader serves only the member's directory", "[replica][directories]
   bare.leader.receive(ServiceMessage{bare.peer, bare.id, request}, {});
   bare.leader.pump();
   bare.leader.run_completions();
+  // A read needs a round, since the peer has not said on this connection whether it is a copy.
   const bool is_served = !bare.node.outbox.services.empty() || !bare.node.outbox.bulk.empty() ||
+                         bare.leader.core().leader_state()->reads.under_way() ||
                          bare.leader.core().log().last_index() > last;
   CHECK(is_served == is_member);
 }
