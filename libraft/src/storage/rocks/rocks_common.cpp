@@ -348,6 +348,8 @@ PacedDeletion::PacedDeletion(rocksdb::Env* env, std::string folder, std::uint64_
       files_(rocksdb::NewSstFileManager(env, nullptr, {}, bytes_per_second_, true, nullptr,
                                         std::numeric_limits<double>::max(), freed_at_once)) {}
 
+PacedDeletion::~PacedDeletion() = default;
+
 void PacedDeletion::set_options(rocksdb::Options& options) {
   choose_rate();
   options.sst_file_manager = files_;

@@ -99,6 +99,8 @@ class PacedDeletion final : public rocksdb::EventListener,
                             public std::enable_shared_from_this<PacedDeletion> {
  public:
   PacedDeletion(rocksdb::Env* env, std::string folder, std::uint64_t bytes_per_second);
+  /// Not inline, so that files with RTTI can use this class beside a RocksDB without.
+  ~PacedDeletion() override;
 
   void set_options(rocksdb::Options& options);
   /// Files go at once until the next flush or compaction. Any thread.
