@@ -83,10 +83,9 @@ Result<void> check_mounted(const std::string& path, const std::string& fstab) {
     for (; folder.has_relative_path() && !is_mount_point(folder); folder = folder.parent_path()) {
       const auto line = listed.find(folder);
       if (line == listed.end()) continue;
-      return Error{Errc::stopped,
-                   path + " is on the disk of line " + std::to_string(line->second) + " of " +
-                       fstab + ", which is not mounted; run mount " +
-                       util::shell_word(folder.native()) + ", or delete that line"};
+      return Error{Errc::stopped, path + " is on the disk of line " + std::to_string(line->second) +
+                                      " of " + fstab + ", which is not mounted; run mount " +
+                                      util::shell_word(folder.native()) + ", or delete that line"};
     }
   }
   return {};

@@ -214,7 +214,7 @@ TEST_CASE("a link ends when its CA leaves the file, and at no other reload", "[n
   node1.transport.set_tls(read(old.issue("node")));
   node2.transport.set_tls(read(old.issue("node")));
   node1.transport.set_peers({{two, node2.address()}});
-  REQUIRE(run_until(context, [&] { return node2.transport.is_connected(one); }));
+  REQUIRE(run_until(context, [&] { return node1.transport.is_connected(two); }));
   TcpNode& reloading = GENERATE(false, true) ? node1 : node2;
 
   reloading.transport.set_tls(read(old.issue("node")));

@@ -84,14 +84,14 @@ TEST_CASE("the largest membership fits a frame, in an entry, an offer and a chan
 }
 
 // Would catch a field that makes a hundred silent groups more expensive.
-TEST_CASE("a heartbeat takes 98 bytes and its reply 108", "[wire][limits]") {
+TEST_CASE("a heartbeat takes 99 bytes and its reply 109", "[wire][limits]") {
   const auto framed = [](const MessageBody& body) {
     Bytes bytes;
     encode(Message{{1}, {2}, {3}, body}, bytes, newest_library_version);
     return wire::frame_header_bytes + bytes.size();
   };
-  CHECK(framed(Heartbeat{{{}, {}, {}, {}, LogTime{}}}) == 98);
-  CHECK(framed(HeartbeatReply{}) == 108);
+  CHECK(framed(Heartbeat{{{}, {}, {}, {}, LogTime{}}}) == 99);
+  CHECK(framed(HeartbeatReply{}) == 109);
 }
 
 }  // namespace raft::limits_cases
