@@ -61,6 +61,7 @@ void Core::reset_election_timer() {
 }
 
 // Figure 2, followers and candidates: when the election timeout elapses, start an election.
+// Figure 2, followers and candidates: start an election. The early returns only postpone that.
 void Core::election_timeout() {
   reset_election_timer();
   if (!own_membership_.may_campaign(log_, hard_)) {
@@ -194,7 +195,7 @@ void Core::become_leader() {
   for (const Member& member : membership().membership->members) {
     if (member.id != options_.id) add_peer(member.id).contact.await_first_answer(answer_due);
   }
-  append_as_leader(Noop{});
+  append_as_leader(Noop{});  // take_ready() sends it to all, as the first AppendEntries.
 }
 
 /// Whether it refuses votes because a leader was heard within an election timeout (thesis 4.2.3).

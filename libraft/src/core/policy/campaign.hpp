@@ -1,5 +1,5 @@
-// Decides when a node leaves an election to others. Safety does not depend on it, because any
-// campaign may come late.
+// Decides when a node postpones its campaign. Safety does not depend on it, because Raft tolerates
+// any delay of a campaign.
 #pragma once
 
 #include <libraft/types.hpp>

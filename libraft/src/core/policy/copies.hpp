@@ -6,8 +6,8 @@
 //
 // Following a leader is not enough to catch up, because that leader may have been deposed with the
 // vote that the copy has forgotten. So a leader that hears of a copy appends an entry, the barrier.
-// Once that is committed without the copy's help, no later leader had been elected when the copy
-// started. The leader's log up to the barrier then has all that the original can have acknowledged.
+// Its commit without the copy's help proves that no later leader existed when the copy started.
+// The leader's log up to the barrier then has all that the original can have acknowledged.
 #pragma once
 
 #include <functional>

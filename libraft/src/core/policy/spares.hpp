@@ -2,8 +2,8 @@
 // this is a delay in the network.
 //
 // A thrifty leader sends at once only to the majority that answered first last time. The other
-// peers are spares: they get the same at the next tick, in one message (Moraru et al., "There Is
-// More Consensus in Egalitarian Parliaments").
+// peers are spares: they get the same entries at the next tick, in one message (Moraru et al.,
+// "There Is More Consensus in Egalitarian Parliaments").
 #pragma once
 
 #include <cstddef>

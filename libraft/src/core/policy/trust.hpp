@@ -1,8 +1,9 @@
-// Finds the messages that a node ignores: those that only a member may send, from other nodes, and
-// those of members that contradict this node's log. Raft's safety does not depend on it, because to
-// ignore a message is like losing it. It limits the harm of strangers and of disks that lost data.
+// Finds the messages that a node ignores: those that a non-member sends although only members may,
+// and those of members that contradict this node's log. Raft's safety does not depend on it,
+// because to ignore a message is like losing it. It limits the harm of strangers and of disks that
+// lost data.
 //
-// The replica reads the core's accusations and decides what follows.
+// Core reports suspect senders in Ready::accusations, and the replica decides what follows.
 #pragma once
 
 #include "core/leader.hpp"
