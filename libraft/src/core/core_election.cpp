@@ -60,7 +60,6 @@ void Core::reset_election_timer() {
   }
 }
 
-// Figure 2, followers and candidates: when the election timeout elapses, start an election.
 // Figure 2, followers and candidates: start an election. The early returns only postpone that.
 void Core::election_timeout() {
   reset_election_timer();
