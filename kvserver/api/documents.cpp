@@ -286,6 +286,7 @@ json::object status_object(const Facts& facts, const HttpCounters& http) {
   body["max_version"] = machine_version;
   if (!status.version_waits_for.empty()) body["version_waits_for"] = status.version_waits_for;
   if (!status.change_waits_for.empty()) body["change_waits_for"] = status.change_waits_for;
+  if (status.is_copied) body["copied"] = true;
   for (const raft::NodeId id : status.waits_for_copies) {
     json::value& copies = body["waits_for_copies"];
     (copies.is_null() ? copies.emplace_array() : copies.get_array()).push_back(id.value);

@@ -126,6 +126,16 @@ class Checks {
   }
 
   void check_copies() {
+    if (status_["copied"].is_true() && status_["leader"].number() != 0) {
+      add({.code = "copied",
+           .severity = Severity::warning,
+           .node = id_,
+           .message = "the vote of " + node_name(id_) + " counts only if all voters agree",
+           .detail = "its data directory is a copy, and has not caught up",
+           .remedy = "keep all voters running; if this lasts and the copy is up to date, run this "
+                     "in its directory: rm copied",
+           .log_delay = 15});
+    }
     for (const View copy : status_["waits_for_copies"].items()) {
       add({.code = "copy_waits",
            .severity = Severity::critical,
@@ -153,6 +163,7 @@ class Checks {
                               status_["voters_needed"].text(),
                     .remedy = "wait for the election, as reads and writes do",
                     .log_delay = 5};
+    if (!status_["waits_for_copies"].items().empty()) finding.remedy = "start the missing nodes";
     if (!has_majority) {
       finding.severity = Severity::critical;
       finding.message = "there is no majority, so reads and writes fail";

@@ -406,9 +406,10 @@ class Node {
   /// As of a tick ago at most; empty before the first group.
   TransportStatus transport_status() const;
 
-  /// Reads the files of NodeOptions::tls again, for new connections; existing ones stay. Without
-  /// TLS it does nothing. Blocks, so do not call it on the executor. After an error, which is one
-  /// of check(), the old certificates stay.
+  /// Reads the files of NodeOptions::tls again. A connection ends only if its CA has left the file.
+  /// Without TLS it does nothing. Blocks, so do not call it on the executor. After an error the old
+  /// certificates stay. Errors: those of check(), and invalid_argument for a new name that
+  /// TlsFiles::peer_names does not allow.
   Result<void> reload_tls();
 
   /// Opens the Unix socket `control` in the data directory, with mode 0600, and serves raftctl on

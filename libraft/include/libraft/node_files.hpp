@@ -35,7 +35,8 @@ class LIBRAFT_STD_ABI NodeFiles {
   /// no node starts on the rest, and the call may be repeated. Errors: invalid_argument (no
   /// permission), storage_full, storage_failed.
   Result<std::string> set_aside(const std::string& label) const;
-  /// Whether set_aside() can move all files. Changes nothing.
+  /// Whether set_aside() can move all files, and the disks of a new node are mounted. Changes
+  /// nothing.
   Result<void> check_set_aside() const;
   /// The folders that set_aside() has made, by descending label.
   std::vector<std::string> set_aside_folders() const;

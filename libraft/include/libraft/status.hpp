@@ -199,6 +199,8 @@ struct Status {
   std::string healing_step{};
   /// `waiting_for` is that a member adds this node, which asks no member for that.
   bool waits_to_be_added = false;
+  /// This node runs on a copy of its data directory, and has not caught up with a leader yet.
+  bool is_copied = false;
   /// No leader is elected because these voters run on copies of their data directories, and another
   /// voter is away. why_no_leader() says what to do.
   std::vector<NodeId> waits_for_copies{};

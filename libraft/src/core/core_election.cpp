@@ -303,7 +303,7 @@ void Core::check_quorum() {
     return peer != nullptr && peer->contact.is_in_contact(now_, options_.timing.election_timeout);
   };
   // A leader that is being removed is a voter of no half, so it does not count itself.
-  if (is_quorum(*membership().membership, is_heard, leader, hard_.commit)) return;
+  if (is_quorum(*membership().membership, is_heard, leader)) return;
   note(NoteKind::stepped_down_without_quorum);
   become_follower(hard_.term, NodeId{});
 }

@@ -20,7 +20,7 @@ bool confirms_read(const Core& core, NodeId asker) {
   const auto is_witness = [&](NodeId id) {
     return id == core.id() || (id == asker && has_answered);
   };
-  return is_quorum(*core.membership().membership, is_witness, leader, core.commit());
+  return is_quorum(*core.membership().membership, is_witness, leader);
 }
 
 }  // namespace
@@ -47,7 +47,8 @@ Result<std::uint64_t> Core::request_read(bool lease, Instant now, NodeId asker) 
 // heartbeat, unless it is a spare.
 void Core::begin_read_round() {
   Leader& leader = *leading();
-  if (!leader.reads.has_waiting() || !leader.reads.may_begin(now_)) return;
+  if (!leader.reads.has_waiting() && !barrier_needs_round(leader)) return;
+  if (!leader.reads.may_begin(now_)) return;
   if (!leader.serves_reads(hard_.commit)) return;
   leader.reads.begin(hard_.commit, now_);
   note(NoteKind::read_round_started, {}, hard_.commit);
@@ -72,7 +73,7 @@ void Core::confirm_read_round() {
       const auto peer = leader->peers.find(id);
       return peer != leader->peers.end() && peer->second.acked_round >= number;
     };
-    if (!is_quorum(*membership().membership, confirmed, *leader, hard_.commit)) return;
+    if (!is_quorum(*membership().membership, confirmed, *leader)) return;
     const ReadQueue::Round round = leader->reads.confirm(now_);
     choose_read_spares(leader->peers, *membership().membership, number, allows_spares(*this), now_);
     note(NoteKind::read_round_confirmed, {}, round.index);

@@ -61,7 +61,7 @@ void Progress::restart(PeerSession with) {
   acked_round = ReadRound{};
   commit_sent = Index{};
   shown = Index{};
-  copy_barrier = Index{};
+  copy_barrier.reset();
   catch_up.reset();  // The peer may have lost data meanwhile.
   become_probe();
 }

@@ -61,6 +61,12 @@ struct Progress {
     snapshot,   ///< It needs entries that were compacted.
   };
 
+  /// What a peer on a copied data directory must pass: see policy/copies.hpp.
+  struct CopyBarrier {
+    ReadRound round;
+    Index index;
+  };
+
   /// Rounds of replication before a learner is promoted (thesis 4.2.1). Each ends at the entry that
   /// was the last when it began.
   struct CatchUp {
@@ -108,7 +114,7 @@ struct Progress {
   PeerReport report;
   SnapshotAttempts snapshot;
   Spare spare;
-  Index copy_barrier;  ///< Appended in this session because it is a copy: see policy/copies.hpp.
+  std::optional<CopyBarrier> copy_barrier;  ///< Set in this session.
 };
 
 }  // namespace raft::core

@@ -19,7 +19,7 @@ class ReadQueue {
     ReadRound number;
     Index index;  ///< The commit index at its beginning.
     Instant begun;
-    std::optional<std::uint64_t> ticket;  ///< Of its reads; absent: it only renews the lease.
+    std::optional<std::uint64_t> ticket;  ///< Of its reads; absent: it has none.
   };
 
   /// The ticket of the reads that wait for the next round; `fresh` for the first of them.

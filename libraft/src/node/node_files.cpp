@@ -224,6 +224,10 @@ Result<std::string> NodeFiles::set_aside(const std::string& label) const {
 }
 
 Result<void> NodeFiles::check_set_aside() const {
+  for (const std::string& path : paths()) {
+    if (Result<void> mounted = node::check_mounted(storage::absolute_path(path)); !mounted)
+      return mounted;
+  }
   if (!has_data()) return {};
   for (const std::string& path : paths()) {
     std::error_code ignored;

@@ -77,7 +77,8 @@ Result<net::KnownNames> Node::Impl::read_known_names() {
   storage::FileSystem& files = directory_->files();
   const Result<std::vector<std::string>> present = files.list();
   if (!present) return present.error();
-  if (std::ranges::count(*present, file) == 0) {
+  const bool is_first_start = std::ranges::count(*present, file) == 0;
+  if (is_first_start) {
     const bool has_cluster = bool(directory_->identity()->cluster);
     const auto written =
         storage::replace_file(files, file, net::KnownNames::first_text(has_cluster));
@@ -85,10 +86,14 @@ Result<net::KnownNames> Node::Impl::read_known_names() {
   }
   const Result<Bytes> text = files.read(file, 0, Bytes().max_size());
   if (!text) return text.error();
-  const auto is_member = [this](const Hello& hello) {
+  // A node that was away until its upgrade may not know the member that leads by now.
+  const auto is_member = [this, is_first_start](const Hello& hello) {
+    const bool may_be_newer = is_first_start && hello.cluster == directory_->identity()->cluster;
     return std::ranges::any_of(groups_, [&](const auto& group) {
       const replica::Replica* const replica = host_.replica(group.first);
-      return replica != nullptr && replica::is_member(replica->core(), hello.node, hello.instance);
+      if (replica == nullptr) return false;
+      return replica::is_member(replica->core(), hello.node, hello.instance) ||
+             (may_be_newer && !replica->core().leader() && replica::may_be_member(hello, *replica));
     });
   };
   // This blocks the strand, but only once for each member.
@@ -107,6 +112,7 @@ Result<void> Node::Impl::listen() {
     if (!credentials) return credentials.error();
     auto names = read_known_names();
     if (!names) return names.error();
+    first_tls_ = *credentials;
     transport_.set_tls(*std::move(credentials));
     transport_.known_names() = *std::move(names);
   }
@@ -136,6 +142,14 @@ Result<void> Node::Impl::reload_tls() {
   if (!options_.tls) return {};
   auto credentials = net::TlsCredentials::read_checked(*options_.tls, log_);
   if (!credentials) return credentials.error();
+  // The connections would stay, and so hide the mistake until they all end at once.
+  if (const std::string name = credentials->name(); !first_tls_->accept_name(name)) {
+    return Error{Errc::invalid_argument,
+                 options_.tls->certificate + ": other nodes would not accept the new name '" +
+                     name +
+                     "'; first list the old and the new names in the setting tls-peer-names "
+                     "(TlsFiles::peer_names) on each node"};
+  }
   strand_.dispatch([this, alive = alive_, credentials = *std::move(credentials)] {
     if (!alive.expired()) transport_.set_tls(credentials);
   });

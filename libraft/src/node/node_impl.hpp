@@ -146,7 +146,8 @@ class Node::Impl final : private replica::HostDriver {
   node::PoolWorker worker_{strand_, alive_, workers_};
   replica::CopyMark copy_mark_{directory_->files(), worker_, host_, log_};
   net::TcpTransport transport_;
-  std::map<GroupId, Group::Impl*> groups_;  ///< Those that the host has.
+  std::optional<net::TlsCredentials> first_tls_;  ///< Set by listen(), and never changed.
+  std::map<GroupId, Group::Impl*> groups_;        ///< Those that the host has.
   std::map<GroupId, Ending> endings_;
   boost::asio::steady_timer timer_;
   Duration tick_every_ = std::chrono::milliseconds(10);

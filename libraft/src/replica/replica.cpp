@@ -236,6 +236,12 @@ void Replica::tell_trouble(Instant now) {
     trouble = describe_wait_for_copies(core_.election_waits_for_copies());
     patience = 2 * context_.options.timing.election_timeout;  // The other voters may be starting.
   }
+  if (trouble.empty() && core_.is_copied() && core_.leader()) {
+    trouble =
+        "this node's vote counts only if all voters agree, because its data directory is a copy "
+        "that no leader has confirmed yet; if the copy is up to date, run this in it: rm copied";
+    patience = std::chrono::minutes(1);
+  }
   if (trouble.empty()) return tell_trouble_at_.reset();
   if (!tell_trouble_at_) tell_trouble_at_ = now + patience;
   if (now < *tell_trouble_at_) return;

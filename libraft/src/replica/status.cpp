@@ -83,6 +83,7 @@ Status Replica::status() const {
   status.members = versions_.of_members(*status.membership.membership);
   status.version_waits_for = versions_.waits_for(*status.membership.membership);
   if (!context_.has_failed()) status.change_waits_for = describe(core::change_waits_for(core_));
+  status.is_copied = core_.is_copied();
   if (!context_.has_failed()) status.waits_for_copies = core_.election_waits_for_copies();
   std::tie(status.voters_reached, status.voters_needed) = context_.voters_in_reach();
   status.pending_proposals = requests_.callers().writes();

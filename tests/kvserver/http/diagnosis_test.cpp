@@ -107,6 +107,9 @@ TEST_CASE("an election that waits for a copy names the node and the command", "[
   facts.status.waits_for_copies = {{3}};
   CHECK(listed(facts) == Texts{"critical copy_waits 3", "error no_leader 0", "error silent 1"});
   CHECK_THAT(problems_of(facts, {}).at(0).remedy, Catch::EndsWith("rm copied"));
+  facts = healthy(2);
+  facts.status.is_copied = true;
+  CHECK(listed(facts) == Texts{"warning copied 2"});
 }
 
 TEST_CASE("the problems of a node's disk name none of its files", "[http][diagnosis]") {

@@ -8,6 +8,7 @@ from typing import Iterator
 
 from cases import expect_in, run
 from rig.checks import PATIENCE, expect, skip
+from rig.cluster import Cluster
 from rig.mounts import enter_mount_namespace, mount, unmount
 from rig.node import Node, wait_ready
 from rig.ports import HOST, take_ports
@@ -73,6 +74,18 @@ def test_a_link_may_lead_to_the_disk(node: Node) -> None:
     node.data.symlink_to("big disk/node")
     with listed(node, point):
         expect_refusal(node)
+
+
+def test_a_replacement_removes_no_member_before_the_mount(node: Node) -> None:
+    with Cluster(node.binary, node.folder) as cluster:
+        cluster.found()
+        first, _, third = cluster.nodes
+        third.stop()
+        third.data.rename(node.folder / "disk")
+        with listed(node, third.data):
+            done = third.command("replace", *third.all_flags(), f"--join={first.http}")
+        expect_in(done.stderr, "is not replaced", "line 5 of /etc/fstab")
+        expect(len(first.ask("GET", "/v1/cluster").json()["members"]) == 3, "it was removed")
 
 
 def test_other_lines_do_not_matter(node: Node) -> None:

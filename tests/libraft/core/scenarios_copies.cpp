@@ -47,13 +47,13 @@ TEST_CASE("nodes move to new disks without a step of the operator", "[copies]") 
   }
 }
 
-TEST_CASE("a follower that has moved counts again within a heartbeat", "[copies]") {
+TEST_CASE("a follower that has moved counts again within two heartbeats", "[copies]") {
   Cluster cluster;
   lead(cluster, n1);
   converge(cluster);
   const Term term = cluster.core(n1).term();
   move_to_new_disk(cluster, n2);
-  cluster.run_for(Timing{}.heartbeat);
+  cluster.run_for(2 * Timing{}.heartbeat);
   CHECK_FALSE(cluster.core(n2).is_copied());
   cluster.crash(n3);
   REQUIRE(cluster.propose(n1, "a"));
@@ -118,21 +118,16 @@ TEST_CASE("an older copy lets a deposed leader neither commit nor read", "[copie
   CHECK(cluster.grants(n1).empty());
 }
 
-TEST_CASE("a confirmed copy helps to commit while it still catches up", "[copies]") {
+TEST_CASE("a move stops no write while the third voter cannot write", "[copies]") {
   Cluster cluster;
   lead(cluster, n1);
   converge(cluster);
-  cluster.hold(n1, n3);
+  cluster.hold_disk(n3);
   move_to_new_disk(cluster, n2);
-  cluster.settle();
-  const std::vector<Message> with_barrier = cluster.take(n1, n3);
   REQUIRE(cluster.propose(n1, "a"));
-  cluster.settle();
-  REQUIRE(cluster.machine(n1).empty());
-  cluster.drop(n1, n3);
-  for (const Message& message : with_barrier) cluster.inject(message);
-  cluster.run_for(20ms);
+  cluster.run_for(3 * Timing{}.heartbeat);
   CHECK(cluster.machine(n1) == "a");
+  CHECK_FALSE(cluster.core(n2).is_copied());
 }
 
 }  // namespace copy_cases

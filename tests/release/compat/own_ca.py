@@ -57,6 +57,11 @@ class OwnAuthority(Rolling):
         shutil.copytree(node.data.rename(self.folder / "former"), node.data)
 
     def rotate(self):
+        one = self.nodes[0]
+        self.issue(one, "company", "renamed.example")
+        wait_for([one], lambda: "would not accept the new name" in one.logged(),
+                 "a new name is refused", PATIENCE)
+        self.issue(one, "company")
         self.trust("company", "next")
         self.reload(1)
         for node in self.nodes:
@@ -78,7 +83,7 @@ class OwnAuthority(Rolling):
         expect(len(members) == 3, f"{name} has joined")
         shutil.rmtree(self.spare.data)
 
-    def run(self):
+    def equip(self):
         for authority in ("company", "next"):
             self.certify(authority, authority)
         self.trust("company")
@@ -86,6 +91,9 @@ class OwnAuthority(Rolling):
             self.issue(node, "company")
             node.flags += [f"--tls-cert={node.name}.pem", f"--tls-key={node.name}.key",
                            f"--tls-ca={self.folder}/ca.pem"]
+
+    def run(self):
+        self.equip()
         self.begin()
         for node in self.nodes:
             self.restart(node)
@@ -104,5 +112,24 @@ class OwnAuthority(Rolling):
         self.expect_same()
 
 
+class MissedJoin(OwnAuthority):
+    """The first node to upgrade has been down since before the present leader joined."""
+
+    def run(self):
+        self.equip()
+        self.begin()
+        one, _, three = self.nodes
+        with self.load.without(three):
+            three.stop()
+            wait_ready([self.spare.start(f"--join={one.http}", *self.flags)], PATIENCE)
+            reply = one.ask_when_calm("/v1/cluster/leader", '{"to":4}', (400, 409, 503, 504))
+            expect(reply.status == 204, reply)
+            three.binary = self.new
+            wait_ready([three.start(*self.flags)], PATIENCE)
+        self.load.go_on(20)
+
+
 if __name__ == "__main__":
-    sys.exit(main(*sys.argv[1:], kind=OwnAuthority) if len(sys.argv) == 4 else __doc__)
+    if len(sys.argv) != 4:
+        sys.exit(__doc__)
+    sys.exit(main(*sys.argv[1:], kind=OwnAuthority) or main(*sys.argv[1:], kind=MissedJoin))

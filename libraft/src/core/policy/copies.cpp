@@ -3,31 +3,49 @@
 #include <algorithm>
 
 namespace raft::core {
+namespace {
 
-bool needs_barrier(const Leader& leader, const Progress& peer) {
-  return peer.report.health.is_copied && peer.copy_barrier == Index{} && !leader.transfer;
+bool is_confirmed(const Progress::CopyBarrier& barrier, const ReadQueue& reads) {
+  const auto oldest = reads.under_way();
+  return oldest ? barrier.round < oldest->number : barrier.round <= reads.newest();
 }
 
-bool has_passed_barrier(const Progress& peer, Index commit) {
-  return peer.copy_barrier != Index{} && peer.copy_barrier <= std::min(commit, peer.shown);
+}  // namespace
+
+void set_barrier(Progress& peer, Leader& leader, Index last_index) {
+  if (!peer.report.health.is_copied || peer.copy_barrier) return;
+  leader.has_heard_of_copy = true;
+  peer.copy_barrier = {ReadRound{leader.reads.newest().value + 1}, last_index};
 }
 
-bool is_unconfirmed_copy(NodeId id, const Leader& leader, Index commit) {
+bool barrier_needs_round(const Leader& leader) {
+  return leader.has_heard_of_copy && std::ranges::any_of(leader.peers, [&](const auto& item) {
+           const auto& barrier = item.second.copy_barrier;
+           return barrier && barrier->round > leader.reads.newest();
+         });
+}
+
+bool has_passed_barrier(const Progress& peer, const Leader& leader) {
+  const auto& barrier = peer.copy_barrier;
+  return barrier && is_confirmed(*barrier, leader.reads) && barrier->index <= peer.shown;
+}
+
+bool is_unconfirmed_copy(NodeId id, const Leader& leader) {
   if (!leader.has_heard_of_copy) return false;
   const Progress* const peer = leader.find(id);
   if (peer == nullptr || !peer->report.health.is_copied) return false;
-  return peer->copy_barrier == Index{} || peer->copy_barrier > commit;
+  return !peer->copy_barrier || !is_confirmed(*peer->copy_barrier, leader.reads);
 }
 
 Index quorum_index(const Membership& membership, const std::function<Index(NodeId)>& match,
-                   const Leader& leader, Index commit) {
+                   const Leader& leader) {
   Index of_all = quorum_index(membership, match);
   if (!leader.has_heard_of_copy) return of_all;
   const auto lower = [&](NodeId id) { of_all = std::min(of_all, match(id)); };
   for_each_incoming(membership, lower);
   for_each_outgoing(membership, lower);
   const auto without_copies = [&](NodeId id) {
-    return is_unconfirmed_copy(id, leader, commit) ? Index{} : match(id);
+    return is_unconfirmed_copy(id, leader) ? Index{} : match(id);
   };
   return std::max(of_all, quorum_index(membership, without_copies));
 }

@@ -5,9 +5,10 @@
 // if all voters agree. See docs/internals/decisions/0008-a-vote-is-bound-to-a-data-directory.md.
 //
 // Following a leader is not enough to catch up, because that leader may have been deposed with the
-// vote that the copy has forgotten. So a leader that hears of a copy appends an entry, the barrier.
-// Its commit without the copy's help proves that no later leader existed when the copy started.
-// The leader's log up to the barrier then has all that the original can have acknowledged.
+// vote that the copy has forgotten. So a leader that hears of a copy sets a barrier: its next read
+// round, and the end of its log. If that round is confirmed without the copy's help, no later
+// leader existed when the copy started. The log up to there then has all that the original can have
+// acknowledged. A round needs no write, so a voter with a full disk can confirm it.
 #pragma once
 
 #include <functional>
@@ -37,23 +38,24 @@ bool has_quorum(const Membership& membership, Has has, IsCopy is_copy) {
 Verdict tally(const Membership& membership, const std::map<NodeId, bool>& votes,
               const std::set<NodeId>& copies);
 
-/// Whether the leader must append a barrier for this peer now, which has just answered.
-bool needs_barrier(const Leader& leader, const Progress& peer);
-/// Whether the peer has a committed barrier, and so stops being a copy.
-bool has_passed_barrier(const Progress& peer, Index commit);
+/// Sets a barrier for a peer that has just answered, if it is a copy and has none.
+void set_barrier(Progress& peer, Leader& leader, Index last_index);
+/// Whether a barrier needs a read round that has not begun.
+bool barrier_needs_round(const Leader& leader);
+/// Whether the peer's barrier is confirmed and in its log, so that it stops being a copy.
+bool has_passed_barrier(const Progress& peer, const Leader& leader);
 /// Whether the peer's answers count only if all voters agree.
-bool is_unconfirmed_copy(NodeId id, const Leader& leader, Index commit);
+bool is_unconfirmed_copy(NodeId id, const Leader& leader);
 
 /// Whether the voters for which `has` is true prove that the leader still leads.
 template <class Has>
-bool is_quorum(const Membership& membership, Has has, const Leader& leader, Index commit) {
-  return has_quorum(membership, has,
-                    [&](NodeId id) { return is_unconfirmed_copy(id, leader, commit); });
+bool is_quorum(const Membership& membership, Has has, const Leader& leader) {
+  return has_quorum(membership, has, [&](NodeId id) { return is_unconfirmed_copy(id, leader); });
 }
 
 /// The highest index that a majority without the unconfirmed copies has reached, or all voters.
 Index quorum_index(const Membership& membership, const std::function<Index(NodeId)>& match,
-                   const Leader& leader, Index commit);
+                   const Leader& leader);
 
 /// Knows whether this node is a copy. It also remembers which voters have answered this node's
 /// requests for votes, to explain why no leader is elected. No decision depends on those answers.

@@ -274,8 +274,12 @@ Result<void> TlsCredentials::check() const {
                "no handshake works with this node's certificate: " + shaken.error().detail};
 }
 
-bool TlsCredentials::accept_name(const std::string& name) const {
-  return is_peer_name(name, name_in(SSL_CTX_get0_certificate(tls_.native.get())), peer_names_);
+std::string TlsCredentials::name() const {
+  return name_in(SSL_CTX_get0_certificate(tls_.native.get()));
+}
+
+bool TlsCredentials::accept_name(const std::string& other) const {
+  return is_peer_name(other, name(), peer_names_);
 }
 
 TlsSession::TlsSession(ssl_ctx_st& context, Side side) : session_(allocated(SSL_new(&context))) {

@@ -74,8 +74,10 @@ class TlsCredentials {
 
   /// Whether these accept the certificate of a session that may have begun with former ones.
   bool still_trust(const TlsSession& session) const { return session.is_trusted_by(*tls_.native); }
+  /// Of this node's certificate, as TlsSession::peer_name().
+  std::string name() const;
   /// Whether a certificate with this name is a peer's: see TlsFiles::peer_names.
-  bool accept_name(const std::string& name) const;
+  bool accept_name(const std::string& other) const;
 
   std::unique_ptr<TlsSession> begin(TlsSession::Side side) const {
     return std::make_unique<TlsSession>(*tls_.native, side);

@@ -14,22 +14,27 @@ TEST_CASE("the vote of a copy counts only if all voters agree", "[core][policy][
   CHECK(tally(three, {{n1, true}, {n2, true}, {n3, true}}, {n2, n3}) == Verdict::won);
 }
 
-TEST_CASE("the answers of a copy count once its barrier is committed", "[core][policy][copies]") {
+TEST_CASE("the answers of a copy count once its barrier is confirmed", "[core][policy][copies]") {
   Leading group;
+  Leader& leader = group.leader;
   Progress& copy = group.peer(n2);
-  copy.report.health.is_copied = group.leader.has_heard_of_copy = true;
-  CHECK(needs_barrier(group.leader, copy));
-  copy.copy_barrier = Index{11};
-  CHECK_FALSE(needs_barrier(group.leader, copy));
+  copy.report.health.is_copied = true;
+  leader.reads.begin(Index{10}, start);
+  set_barrier(copy, leader, Index{11});
+  leader.reads.confirm();  // This round had begun before.
+  CHECK(barrier_needs_round(leader));
+  leader.reads.begin(Index{10}, start);
+  CHECK_FALSE(barrier_needs_round(leader));
   const auto match = [](NodeId id) { return id == n3 ? Index{10} : Index{12}; };
   const auto has = [](NodeId id) { return id != n3; };
-  CHECK(quorum_index(group.membership(), match, group.leader, Index{10}) == Index{10});
-  CHECK_FALSE(is_quorum(group.membership(), has, group.leader, Index{10}));
-  CHECK(quorum_index(group.membership(), match, group.leader, Index{11}) == Index{12});
-  CHECK(is_quorum(group.membership(), has, group.leader, Index{11}));
-  CHECK_FALSE(has_passed_barrier(copy, Index{11}));
+  CHECK(quorum_index(group.membership(), match, leader) == Index{10});
+  CHECK_FALSE(is_quorum(group.membership(), has, leader));
+  leader.reads.confirm();
+  CHECK(quorum_index(group.membership(), match, leader) == Index{12});
+  CHECK(is_quorum(group.membership(), has, leader));
+  CHECK_FALSE(has_passed_barrier(copy, leader));
   copy.shown = Index{11};
-  CHECK(has_passed_barrier(copy, Index{11}));
+  CHECK(has_passed_barrier(copy, leader));
 }
 
 TEST_CASE("a node stays a copy until a leader releases it", "[core][policy][copies]") {
