@@ -226,6 +226,8 @@ void raises_priority(Stage& stage) {
       answer(Applied{});
     });
   };
+  // A transfer goes by the heir's last three syncs, which an earlier scenario may have stalled.
+  for (int sync = 0; sync < 2; ++sync) stage.write(stage.anyone());
   set(2);
   stage.world.run_for(3 * stage.timing.election_timeout);
   stage.require(stage.leader() != heir, "V13", "a voter takes over before it has proved fit");
