@@ -14,9 +14,9 @@ namespace {
 bool confirms_read(const Core& core, NodeId asker) {
   const Leader& leader = *core.leader_state();
   if (!asker || !leader.serves_reads(core.commit())) return false;
-  // Only an answer in this session says whether the asker is a copy.
+  // On a new connection, only an answer says whether the asker is a copy.
   const Progress* const peer = leader.find(asker);
-  const bool has_answered = peer != nullptr && peer->shown != Index{};
+  const bool has_answered = peer != nullptr && (peer->shown != Index{} || peer->contact.is_lost());
   const auto is_witness = [&](NodeId id) {
     return id == core.id() || (id == asker && has_answered);
   };

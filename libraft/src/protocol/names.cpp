@@ -143,7 +143,8 @@ const char* to_string(MemberState state) {
 std::string describe_wait_for_copies(const std::vector<NodeId>& copies) {
   if (copies.empty()) return {};
   std::string nodes;
-  for (const NodeId id : copies) nodes += (nodes.empty() ? "node " : " and node ") + to_string(id);
+  for (const NodeId id : copies)
+    nodes += (nodes.empty() ? "node " : " and that of node ") + to_string(id);
   return "the election waits for all voters, because the data directory of " + nodes +
          " is a copy, which may lack acknowledged writes; start the other voters, or, if the copy "
          "is up to date, run this in its directory: rm copied";

@@ -146,6 +146,9 @@ def run_cases(options, cluster, folder):
                 continue
             # All nodes go back together, since the others would refuse an older copy of one.
             copy_data(folder / "sound", folder, cluster)
+            # The others must elect a leader alone, so they must not take themselves for copies.
+            for other in cluster.nodes[1:]:
+                (other.data / "log" / "birth").unlink()
             path = cluster.nodes[0].data / file
             path.touch()
             is_empty = path.stat().st_size == 0

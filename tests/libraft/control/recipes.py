@@ -232,7 +232,8 @@ def two_groups_with_tls_and_a_durable_machine(folder):
         subprocess.run(["openssl", *words.split()], cwd=folder, check=True, capture_output=True)
     for days, warning in ((10, r"the CA /CN=ca10 expires in (9|10) days"), (400, r"\A.*\ngroup")):
         openssl(f"req -x509 -key node.key -subj /CN=ca{days} -days {days} -out ca.pem")
-        openssl("req -key node.key -subj /CN=n -days 99 -CA ca.pem -CAkey node.key -out node.pem")
+        openssl("req -key node.key -subj /CN=node -days 99 -CA ca.pem -CAkey node.key "
+                "-out node.pem")
         for node in nodes:
             must("reload-tls", node.directory)
         one.shows(warning, 0)
