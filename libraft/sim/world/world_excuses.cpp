@@ -40,7 +40,6 @@ void World::judge_failures(Node& node) {
 
 void World::judge_failure(Node& node, GroupId group) {
   const Error& why = node.failures.at(group);
-  if (node.is_old_copy && why.code == Errc::id_taken) node.is_lost = true;
   Checkers& checkers = this->checkers(group);
   const bool is_out = checkers.was_removed(node.id, node.instance);
   // A failure with id_taken is acceptable only if this instance of the node was never a member.
@@ -131,12 +130,15 @@ void World::refused(NodeId host, const Hello& guest, const Refused& why) {
   // The rest checks only `rolled_back` refusals, which accuse the peer of running on an old copy of
   // its data. A peer that is refused for another reason may not even be in `nodes_`.
   if (why.reason != Refusal::rolled_back) return;
-  const Node& other = *nodes_.at(guest.node);
+  Node& other = *nodes_.at(guest.node);
+  // The operator replaces it, as the refusal advises. It may not fail by itself, because it ignores
+  // a leader that has joined since the copy was made.
+  if (other.is_old_copy && other.instance == guest.instance) other.is_lost = true;
   // The refusal is valid if the peer has stopped or restarted since it sent this handshake. If the
   // handshake arrives after one from a newer process, its lower boot number looks like a rollback.
   const bool is_late = !other.process || other.process->identity()->boot != guest.boot ||
                        other.instance != guest.instance;
-  if (!other.is_lost && !other.is_old_copy && !is_late)
+  if (!other.is_lost && !is_late)
     checkers().violated("refusal", "refused for no reason: " + why.detail);
 }
 
