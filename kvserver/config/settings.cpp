@@ -197,7 +197,8 @@ std::string Settings::print() const {
     // Print `print-config` as false, so that the output can be used as a configuration file.
     const std::string value = name == "print-config" ? "false" : shown_value(name, text(name));
     const char* const quote = value.find_first_of("#;") == std::string::npos ? "" : "\"";
-    std::string line = name + " = " + quote + value + quote + "  # ";
+    std::string line = name;
+    line.append(" = ").append(quote).append(value).append(quote).append("  # ");
     line += origin == origins_.end() ? "default" : origin->second;
     // A path in another encoding than UTF-8 stays as it is, so that it still works in the file.
     const bool has_control = std::ranges::any_of(

@@ -60,6 +60,13 @@ fs::path real_path_of(fs::path path) {
   return path;
 }
 
+Error not_mounted(const std::string& path, const std::string& fstab, int line,
+                  const fs::path& point) {
+  return {Errc::stopped, path + " is on the disk of line " + std::to_string(line) + " of " + fstab +
+                             ", which is not mounted; run mount " +
+                             util::shell_word(point.native()) + ", or delete that line"};
+}
+
 }  // namespace
 }  // namespace mounts
 
@@ -82,10 +89,7 @@ Result<void> check_mounted(const std::string& path, const std::string& fstab) {
     // What lies above a mounted disk does not matter.
     for (; folder.has_relative_path() && !is_mount_point(folder); folder = folder.parent_path()) {
       const auto line = listed.find(folder);
-      if (line == listed.end()) continue;
-      return Error{Errc::stopped, path + " is on the disk of line " + std::to_string(line->second) +
-                                      " of " + fstab + ", which is not mounted; run mount " +
-                                      util::shell_word(folder.native()) + ", or delete that line"};
+      if (line != listed.end()) return mounts::not_mounted(path, fstab, line->second, folder);
     }
   }
   return {};

@@ -1,4 +1,5 @@
 // Voters that run on a copy of their data directory.
+#include "tests/libraft/core/changes.hpp"
 #include "tests/libraft/core/scenario.hpp"
 
 namespace raft::test {
