@@ -546,7 +546,8 @@ void Operator::vouch_for_copy(NodeId id) {
   const auto waits = [&](GroupId group) {
     return world_.works(id, group) && world_.replica(id, group)->core().is_copied();
   };
-  if (std::ranges::none_of(world_.groups(), waits)) return;
+  const bool is_marked = node.disk->root().look_at(replica::CopyMark::file_name) != nullptr;
+  if (!is_marked || std::ranges::none_of(world_.groups(), waits)) return;
   world_.happened(id, "is vouched for");
   node.disk->root().erase(replica::CopyMark::file_name);
 }

@@ -29,7 +29,13 @@ bool Liveness::has_leader() const {
 void Liveness::elects() {
   if (has_failed()) return;
   const auto elects_soon = [&] {
-    return world_.run_until([&] { return has_leader(); }, 20 * timeout_ + some_steps);
+    // A copy may have started too late for the operator's last round.
+    const auto is_elected = [&] {
+      if (has_leader()) return true;
+      for (const NodeId id : judged()) operator_.vouch_for_copy(id);
+      return false;
+    };
+    return world_.run_until(is_elected, 20 * timeout_ + some_steps);
   };
   bool is_led = elects_soon();
   if (!is_led && !has_failed() && !core_.empty() && !is_quorum(core_)) {
