@@ -1,5 +1,5 @@
 cmake_minimum_required(VERSION 3.25)
-project(libraft VERSION 0.14.0 LANGUAGES CXX
+project(libraft VERSION 0.15.0 LANGUAGES CXX
         DESCRIPTION "Raft consensus in C++20, and a key-value server on it")
 
 # Nothing here may change how a parent project is built: what is global is set at the top only.

@@ -2,7 +2,7 @@
 #pragma once
 
 #define LIBRAFT_VERSION_MAJOR 0
-#define LIBRAFT_VERSION_MINOR 14
+#define LIBRAFT_VERSION_MINOR 15
 #define LIBRAFT_VERSION_PATCH 0
 
 /// The release as one number, for `#if`: 1.2.3 is 10203.
