@@ -100,6 +100,10 @@ void LogTimeChecks::after_receive(const Watched& of, const Message& message) {
 void LogTimeChecks::heard(const Watched& of, Term term, LogTime time) {
   Witness& node = nodes_[of.core.id()];
   const Reading reading{time, of.core.now(), of.world.now()};
+  // No leader outlasts an outage. So the network has replayed this message, and the outage is a
+  // part of its delay.
+  if (forward_since(of.world.outages(), starts_.at(term).reading.truth) > Duration{0})
+    outages_count_from_ = of.world.now();
   node.heard_in[term] = of.world.node(of.core.id()).host_boots;
   node.date_read_before.try_emplace(term, node.date_read_at);
   Reading& newest = node.newest.try_emplace(term, reading).first->second;
