@@ -131,7 +131,9 @@ TEST_CASE("a learner that reaches no majority does not enlarge the majority", "[
   std::optional<Cluster> held;
   Cluster& cluster = join_apart(held, 3, 1);
   cluster.hold_machine(n4);
+  cluster.decline(n4, GENERATE(false, true));  // It may not have judged its links yet.
   cluster.run_for(1s);
+  cluster.decline(n4, true);
   cluster.release_machine(n4);
   cluster.run_for(1s);
   REQUIRE_FALSE(cluster.noted(n1, NoteKind::learner_promoted));
@@ -145,7 +147,7 @@ TEST_CASE("a learner that reaches no majority does not enlarge the majority", "[
   CHECK(describe(core::change_waits_for(cluster.core(n1))).empty());
 }
 
-// Would catch a promotion while the report says "restoring", and so cannot say more.
+// Would catch a promotion while the report says "restoring", and so may not say more.
 TEST_CASE("a learner that restores a snapshot does not enlarge the majority yet", "[learner]") {
   std::optional<Cluster> held;
   Cluster& cluster = join_apart(held, 3, 1);
@@ -153,6 +155,7 @@ TEST_CASE("a learner that restores a snapshot does not enlarge the majority yet"
   cluster.run_for(100ms);
   cluster.compact(n1);
   cluster.hold_machine(n4);
+  cluster.decline(n4, GENERATE(false, true));
   cluster.heal();
   cluster.run_for(1s);
   REQUIRE(cluster.core(n4).apply_queue().is_restoring());
@@ -246,10 +249,11 @@ TEST_CASE("a voter that cannot repeat its decline does not end the wait", "[memb
   NodeId successor = n2;
   SECTION("it has applied nothing since its restart") {
     cluster.crash(n2);
-    cluster.restart(n2);
     cluster.hold_machine(n2);
-    cluster.decline(n2, true);
+    cluster.restart(n2);
+    cluster.decline(n2, GENERATE(false, true));  // It may not have judged its links yet.
     cluster.run_for(1s);
+    cluster.decline(n2, true);
     cluster.release_machine(n2);
   }
   SECTION("it heals") {
