@@ -191,18 +191,30 @@ bool Operator::can_lose(NodeId id) {
                      [&](GroupId group) { return can_lose(id, group); });
 }
 
-bool Operator::can_lose(NodeId id, GroupId group) {
+/// The memberships that the group has or may get. Empty while it has no established leader.
+std::vector<Membership> Operator::futures(GroupId group) {
   const NodeId leader = world_.leader(group);
-  if (!leader) return false;
+  if (!leader) return {};
   const core::Core& core = world_.replica(leader, group)->core();
-  if (core.commit() < core.leader_state()->term_start) return false;
-  const std::vector<Membership> futures = outstanding_[group].futures_of(
+  if (core.commit() < core.leader_state()->term_start) return {};
+  return outstanding_[group].futures_of(
       {*core.log().membership_at(core.commit()).membership, *core.membership().membership},
       world_.now());
-  return std::all_of(futures.begin(), futures.end(), [&](const Membership& members) {
+}
+
+bool Operator::can_lose(NodeId id, GroupId group) {
+  const std::vector<Membership> all = futures(group);
+  return !all.empty() && std::all_of(all.begin(), all.end(), [&](const Membership& members) {
     return core::has_quorum(
         members, [&](NodeId other) { return other != id && has_data(members, other, group); });
   });
+}
+
+/// A group can spare a node that is no member, even if it could not lose any member.
+bool Operator::can_erase(NodeId id, GroupId group) {
+  const std::vector<Membership> all = futures(group);
+  const auto lists_it = [&](const Membership& members) { return members.find(id) != nullptr; };
+  return (!all.empty() && std::ranges::none_of(all, lists_it)) || can_lose(id, group);
 }
 
 bool Operator::can_lose_while_running(NodeId id) {
@@ -411,7 +423,7 @@ void Operator::resolve_split(GroupId group, const std::set<NodeId>& absent) {
 void Operator::stop_group(NodeId id, Duration grace, Duration pause, bool erases) {
   if (world_.node(id).old_since || world_.node(id).is_lost || waiting_.contains(id)) return;
   Process::Interruption how{grace, world_.now() + pause, {}, to_join(id)};
-  if (erases) how.may_erase = [this, id, group = group_] { return can_lose(id, group); };
+  if (erases) how.may_erase = [this, id, group = group_] { return can_erase(id, group); };
   world_.on_node(id, Duration{0}, [this, id, group = group_, how] {
     world_.node(id).process->interrupt(group, how);
   });

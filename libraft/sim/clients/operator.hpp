@@ -71,7 +71,9 @@ class Operator {
   std::uint64_t changes_done() const { return changes_done_; }
 
  private:
+  std::vector<Membership> futures(GroupId group);
   bool can_lose(NodeId id, GroupId group);
+  bool can_erase(NodeId id, GroupId group);
   Founding to_join(NodeId id) const;
   NodeId anyone();
   bool can_spare(const Membership& members, NodeId id) const;

@@ -55,7 +55,10 @@ void loses_leader(Stage& stage) {
   World& world = stage.world;
   const NodeId peer = stage.spare();
   const NodeId former = stage.leader();
-  if (!peer || stage.options.limits.pending_proposals_max < 2 || !stage.write(peer).result) return;
+  // A node that has just started asks the new leader for a read too.
+  const bool has_room = stage.options.limits.pending_proposals_max >= 2 &&
+                        stage.options.tuning.pending_reads_max >= 2;
+  if (!peer || !has_room || !stage.write(peer).result) return;
   const bool dies = stage.chance(50);
   world.pause(former, stage.patience());
   const Stage::Pending plain = stage.begin_write(peer, stage.inquiries.fresh_command());
