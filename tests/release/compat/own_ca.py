@@ -77,7 +77,9 @@ class OwnAuthority(Rolling):
         self.spare.start(f"--join={self.nodes[0].http}", *self.flags, *flags, must_run=False)
         wait_for(self.nodes, lambda: any(f"is for '{name}'" in n.logged() for n in self.nodes),
                  "a member refuses the name", PATIENCE)
-        expect("tls-peer-names" in self.spare.logged() + self.nodes[0].logged(), "no advice")
+        said = self.spare.logged() + self.nodes[0].logged()
+        expect("of this cluster, list all nodes' names in the setting tls-peer-names" in said,
+               "no advice")
         self.spare.stop(kill=True)
         members = self.nodes[0].ask("GET", "/v1/cluster").json()["members"]
         expect(len(members) == 3, f"{name} has joined")
@@ -97,6 +99,8 @@ class OwnAuthority(Rolling):
         self.begin()
         for node in self.nodes:
             self.restart(node)
+            warnings = node.logged().count("a join or a replacement would be refused")
+            expect(warnings == 1, f"{node.name} warns {warnings} times of the names")
         self.restart(self.nodes[1], meanwhile=lambda: self.move(self.nodes[1]))
         self.rotate()
 

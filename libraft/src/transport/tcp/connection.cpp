@@ -131,7 +131,8 @@ bool Connection::has_name_of(NodeId node) const {
 // The owner never hears of a hello that is refused here.
 void Connection::check_name(const Hello& hello) {
   environment_.known_names().meet(hello, tls_->peer_name());
-  if (has_name_of(hello.node) || machine_.is_closed()) return;
+  if (machine_.is_closed()) return;
+  if (has_name_of(hello.node)) return environment_.warn_unless_listed(tls_->peer_name());
   machine_.take_events();
   machine_.refuse({Refusal::wrong_node,
                    {},

@@ -25,6 +25,14 @@ void Environment::set_tls(TlsCredentials credentials) {
   });
 }
 
+void Environment::warn_unless_listed(const std::string& name) {
+  if (tls_->accept_name(name) || std::exchange(has_warned_of_names_, true)) return;
+  RAFT_LOG(log(), warning,
+           "a member's certificate is for '" + name +
+               "', so a join or a replacement would be refused; list all nodes' names in the "
+               "setting tls-peer-names (TlsFiles::peer_names) on each node");
+}
+
 void Environment::add_encrypted(std::weak_ptr<Connection> connection) {
   std::erase_if(encrypted_, [](const auto& each) { return each.expired(); });
   encrypted_.push_back(std::move(connection));

@@ -63,6 +63,8 @@ class Environment : public wire::LinkEnvironment {
   /// Lets set_tls() find the connection, for as long as that lives.
   void add_encrypted(std::weak_ptr<Connection> connection);
   KnownNames& known_names() { return known_names_; }
+  /// Warns once if a member with this name is accepted only because it is known.
+  void warn_unless_listed(const std::string& name);
 
   const boost::asio::any_io_executor& executor() const { return executor_; }
   Duration refusal_timeout() const { return refusal_timeout_; }
@@ -75,6 +77,7 @@ class Environment : public wire::LinkEnvironment {
   Names names_;
   std::optional<TlsCredentials> tls_;
   KnownNames known_names_;
+  bool has_warned_of_names_ = false;
   std::vector<std::weak_ptr<Connection>> encrypted_;
   Traffic traffic_{};
   std::mt19937_64 random_{std::random_device{}()};
