@@ -102,7 +102,9 @@ Cache::Awaitable<> Cache::get_in_turn(Lookup& lookup, Job& job, Turn& turn, cons
     poll->on_leaving(nullptr);
   }
   turn.ahead = waiter.count_ahead();
-  if (has_left) co_return;
+  // A client whose time is up must not give up on a free lock: those ahead may never come back.
+  if (turn.is_last && !lookup.item) turn.ahead = 0;
+  if (has_left || (turn.is_last && poll == nullptr)) co_return;
   if (lookup.item || turn.ahead != 0) {
     if (!turn.is_last) waiter.keep();
   } else if (poll != nullptr || !waiter.is_alone()) {  // An idle lock needs no queue.

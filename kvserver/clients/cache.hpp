@@ -22,6 +22,7 @@
 #include <iterator>
 #include <list>
 #include <locale>
+#include <map>
 #include <memory>
 #include <mutex>
 #include <optional>
@@ -511,6 +512,13 @@ class Background {
 class Admission;
 class LockClient;  // See lock.hpp.
 
+// What the threads that miss one key share. Shared::mutex guards the fields that are not atomic.
+struct Fill {
+  Clock::time_point begun = Clock::time_point::min();  // When the work for `value` began.
+  std::string value;
+  std::atomic<bool> lacks_lock{false};  // A thread computes without the cluster's lock.
+};
+
 // State shared by all calls on one Cache. Copying it yields empty state, because a copied Cache is
 // an independent client.
 struct Shared {
@@ -529,6 +537,7 @@ struct Shared {
     idle_names.clear();
     in_flight = 0;
     waiting.clear();
+    fills.clear();
     outage.reset();
     slow_until = Clock::time_point::min();
   }
@@ -548,6 +557,16 @@ struct Shared {
     idle.push_back(std::move(item));
   }
 
+  std::shared_ptr<Fill> fill_of(const std::string& key) {
+    const std::lock_guard lock(mutex);
+    for (auto each = fills.begin(); each != fills.end();) {
+      each = each->second.expired() ? fills.erase(each) : std::next(each);
+    }
+    std::shared_ptr<Fill> fill = fills[key].lock();
+    if (!fill) fills[key] = fill = std::make_shared<Fill>();
+    return fill;
+  }
+
   mutable std::mutex mutex;  // Guards the non-atomic fields below, and Cache::nodes.
   std::optional<Credentials> credentials;
   pid_t owner = 0;  // The process that owns the fields below. Used to detect a fork().
@@ -555,6 +574,7 @@ struct Shared {
   std::vector<Name> idle_names;
   std::size_t in_flight = 0;
   std::list<Admission*> waiting;
+  std::map<std::string, std::weak_ptr<Fill>> fills;
   std::optional<std::string> outage;  // Why the last finished call found no serving node.
   // Until this time, every attempt uses the full timeout rather than a shortened one.
   std::atomic<Clock::time_point> slow_until{Clock::time_point::min()};
@@ -941,25 +961,41 @@ class Cache {
       throw std::invalid_argument("a missing key has no ttl to keep");
     }
     const std::function<bool()> is_closed = closing();
+    const Clock::time_point made = Clock::now();
+    std::shared_ptr<cache_detail::Fill> shared;
     std::optional<Entry> lock;
     std::set<std::string> claims;
-    for (bool has_waited = false; !lock; has_waited = true) {
-      Response response = has_waited ? get_or_claim(key) : send(Verb::get, key);
+    while (!lock) {
+      Response response = shared ? get_or_claim(key) : send(Verb::get, key);
       if (response.result_int() == 200) return std::move(response.body());
+      if (!shared) shared = shared_.fill_of(key);
+      {
+        // A result whose work began before this call was made may be outdated for it.
+        const std::lock_guard guard(shared_.mutex);
+        if (shared->begun > made) return shared->value;
+      }
       if (response.count("X-KV-Claim") != 0) claims.emplace(response["X-KV-Claim"]);
       // Deletions keep outdating the others' values, so a turn would never come for all waiters.
-      if (claims.size() == 3) return fill(key, compute, query);
+      if (claims.size() >= 3 && !shared->lacks_lock.exchange(true)) break;
       lock = lock_or_wait(key, is_closed);
       if (!lock && is_closed()) throw closed_error();
     }
+    const auto leave = [&] {
+      if (lock) return unlock(*lock);
+      shared->lacks_lock = false;
+    };
     std::string value;
     try {
+      const Clock::time_point begun = Clock::now();
       value = fill(key, compute, query);
+      const std::lock_guard guard(shared_.mutex);
+      shared->value = value;
+      shared->begun = begun;
     } catch (...) {
-      unlock(*lock);
+      leave();
       throw;
     }
-    unlock(*lock);
+    leave();
     return value;
   }
 

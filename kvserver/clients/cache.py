@@ -753,6 +753,22 @@ class _Turn:
                 turns[_CALLS_MAX - 1].is_pending.release()
 
 
+@dataclass
+class _Fill:
+    """What the threads or the tasks that miss one key share."""
+    lock: Any  # Tasks queue for it. A thread holds it while it computes without the cluster's lock.
+    last: tuple[float, bytes] = (-math.inf, b"")  # The last result, after when its work began.
+
+    def keep(self, begun: float, value: bytes) -> bytes:
+        self.last = begun, value
+        return value
+
+    def since(self, made: float) -> bytes | None:
+        """A result whose work began before a call was made may be outdated for that call."""
+        begun, value = self.last
+        return value if begun > made else None
+
+
 class _Pool:
     """The sessions of one process, and the calls that use them or wait for them."""
 
@@ -764,6 +780,7 @@ class _Pool:
         self.breaker = _Breaker()
         self.watches: weakref.WeakValueDictionary[int, Watch] = weakref.WeakValueDictionary()
         self.waits: weakref.WeakValueDictionary[int, _Caller] = weakref.WeakValueDictionary()
+        self.fills: weakref.WeakValueDictionary[str, _Fill] = weakref.WeakValueDictionary()
         self.background: dict[float | None, Any] = {}  # The threads of lock.py.
 
     def in_use(self) -> _Session | None:
@@ -966,14 +983,21 @@ class Cache:
         key = _key_text(key)
         lock, wait = "fill/" + key, None
         claims: set[str | None] = set()
+        made = time.monotonic()
         _check_fill_ttl(ttl)
         while True:
             response = self.send("GET", "kv/" + key, prefer="claim" if wait else None)
             if response.status == 200:
                 return response.value
+            fill = self._fill_of(key)
+            if (value := fill.since(made)) is not None:
+                return value
             claims.add(response.headers.get("X-KV-Claim"))
-            if len(claims - {None}) == _FILL_CLAIMS_MAX:
-                return self._fill(key, compute, ttl)
+            if len(claims - {None}) >= _FILL_CLAIMS_MAX and fill.lock.acquire(blocking=False):
+                try:
+                    return fill.keep(time.monotonic(), self._fill(key, compute, ttl))
+                finally:
+                    fill.lock.release()
             try:
                 response = self.send("PUT", "kv/" + lock, "1", cas=0, ttl=_FILL_SECONDS, pin=True)
             except RequestFailed as error:
@@ -990,7 +1014,7 @@ class Cache:
                 raise self._closed()
         taken_at = _change_index(self._check(response))
         try:
-            return self._fill(key, compute, ttl)
+            return fill.keep(time.monotonic(), self._fill(key, compute, ttl))
         finally:
             with _under(caller=None), contextlib.suppress(CacheError):  # The lock then expires.
                 self.send("DELETE", "kv/" + lock, cas=taken_at)
@@ -1156,6 +1180,13 @@ class Cache:
                            for item in page["items"]], page["index"])
             if not (after := page.get("next")):
                 return
+
+    def _fill_of(self, key: str) -> _Fill:
+        """An override may give the same key another meaning for each caller."""
+        fill = _Fill(threading.Lock())
+        calls = [getattr(call, "__func__", None) for call in (self.get, self.send, self.set)]
+        is_own = calls == [_OWN_GET, _OWN_SEND, _OWN_SET]
+        return self._pool().fills.setdefault(key, fill) if is_own else fill
 
     def _fill(self, key: str, compute: Callable[[], Value], ttl: Ttl) -> bytes:
         """Returns the computed value, or one that another client has set."""
@@ -1523,14 +1554,6 @@ async def _run_apart(work: Callable[[], T], caller: _Caller | None = None, waite
     return await _result_of(_in_own_thread(lambda: task.run(work, waited)), task)
 
 
-@dataclass
-class _Fill:
-    """What the tasks that miss one key share: their queue, and the last result."""
-    lock: Any
-    value: bytes = b""
-    begun: float = -math.inf  # When the turn that got the value began.
-
-
 class _Read:
     """A `get` that waits for the end of its event loop's turn, and then for its request."""
     request: _ReadRequest | None = None
@@ -1691,13 +1714,13 @@ class AsyncCache:
         turn = contextlib.ExitStack()
         turn.callback(fill.lock.release)
         try:
-            if fill.begun <= made:  # The value may have been deleted before this call was made.
-                if wait.has_left:
-                    raise self.cache._closed()
-                turn.callback(loop.call_later(_FILL_SECONDS, turn.close).cancel)
-                begun, work = time.monotonic(), lambda: self.cache.fill_once(key, computed, ttl)
-                fill.value, fill.begun = await _run_apart(work, caller, begun - made), begun
-            return fill.value
+            if (value := fill.since(made)) is not None:
+                return value
+            if wait.has_left:
+                raise self.cache._closed()
+            turn.callback(loop.call_later(_FILL_SECONDS, turn.close).cancel)
+            begun, work = time.monotonic(), lambda: self.cache.fill_once(key, computed, ttl)
+            return fill.keep(begun, await _run_apart(work, caller, begun - made))
         finally:
             turn.close()
 

@@ -368,6 +368,13 @@ class _Waiter:
         except _Abandoned:
             raise self.cache._closed() from None
 
+    def leave_line(self) -> None:
+        """The node may have just given the waiter its turn, and would keep the others waiting."""
+        if self.ticket:
+            with _under(patience=0), contextlib.suppress(CacheError):
+                self.cache.send("GET", "kv/" + self.lock.key, consistency="stale",
+                                prefer=self._turn() + "; last")
+
     def _wake_first(self) -> None:
         with contextlib.suppress(IndexError, concurrent.futures.InvalidStateError):
             self.queue[0].is_first.set_result(None)
@@ -673,8 +680,10 @@ class AsyncLock(_BaseLock):
                 lease = await _result_of(taking, waiter.caller)
                 is_in_block = caller.leases.get(self) in self._blocks
                 return self._grant(lease, waiter.user, *([] if is_in_block else [caller]))
-            except BaseException:
+            except BaseException as error:
                 taking.add_done_callback(_free_unwanted)
+                if isinstance(error, asyncio.CancelledError):
+                    taking.add_done_callback(lambda _: _in_own_thread(waiter.leave_line))
                 raise
 
     async def release(self) -> bool:

@@ -84,6 +84,24 @@ std::string count_on_threads(Cache& cache, const std::string& key, int count) {
   return answer;
 }
 
+// Twenty threads fill a key that each computation deletes. Answers the number of computations.
+std::string fill_on_threads(Cache& cache, const std::string& key) {
+  std::atomic<std::int64_t> computations{0};
+  std::latch start(20);
+  std::vector<std::future<std::string>> threads(20);
+  for (auto& thread : threads) {
+    thread = std::async(std::launch::async, [&] {
+      start.arrive_and_wait();
+      return cache.fill_once(key, [&] {
+        cache.erase(key);
+        return std::to_string(++computations);
+      });
+    });
+  }
+  for (auto& thread : threads) thread.get();
+  return number(computations.load());
+}
+
 // Increments a key in a child and then here, and answers the child's status and the sum.
 std::string count_after_fork(Cache& cache, const std::string& key) {
   const pid_t child = ::fork();
@@ -214,6 +232,8 @@ std::string answer_to(Driver& driver, const Words& words) {
     return number(cache.incr(text(1), "by=" + words.at(2) + "&" + ttl(words.at(3))));
   } else if (call == "fill") {
     return fill(cache, words);
+  } else if (call == "herd") {
+    return fill_on_threads(cache, text(1));
   } else if (call == "many") {
     return get_many(cache, words);
   } else if (call == "remove") {

@@ -166,6 +166,23 @@ test("a fill that begins after a deletion gets the new value", async (context) =
   assert.deepEqual([first, await later].map(String), ["old", "new"]);
 });
 
+test("calls share a value that deletions keep from being stored", async () => {
+  async function countComputations(own) {
+    const fill = (at) => own.fillOnce("js/busy", () => own.delete("js/busy").then(() => `${at}`));
+    const values = await Promise.all(times(20, fill));
+    assert.equal(new Set(values).size, 20);  // Each caller has its own buffer.
+    return new Set(values.map(String)).size;
+  }
+  assert.ok(await countComputations(cache) <= 10);
+  // An override may depend on the caller.
+  class Tenant extends Cache {
+    get(...all) {
+      return super.get(...all);
+    }
+  }
+  assert.equal(await countComputations(new Tenant(node, { patience: 240 })), 20);
+});
+
 test("reads share no request while the values are large", async (context) => {
   await Promise.all([cache.set("js/page", Buffer.alloc(100_000, 255)), cache.set("js/word", "w")]);
   const front = await proxy(context);

@@ -472,6 +472,26 @@ def fill_once_stores_through_an_override_of_set(node: Node) -> None:
          [None, b"private", b"newer", None])
 
 
+def threads_share_a_value_that_deletions_keep_from_being_stored(node: Node) -> None:
+    """An override may depend on the thread, so its callers must not share."""
+    class Tenant(Cache):
+        def get(self, key):
+            return super().get(key)
+
+    def count_computations(cache: Cache) -> int:
+        def fill(number: int) -> bytes:
+            start.wait(PATIENCE)
+            return cache.fill_once("busy", lambda: cache.delete("busy") or str(number))
+
+        start = threading.Barrier(20)
+        with ThreadPoolExecutor(20) as threads:
+            return len(set(threads.map(fill, range(20))))
+
+    count = count_computations(Cache(node.http, patience=PATIENCE))
+    expect(count <= 10, f"20 threads make {count} computations")
+    same(count_computations(Tenant(node.http, patience=PATIENCE)), 20)
+
+
 def a_fork_may_happen_while_a_thread_reads_headers(node: Node) -> None:
     cache = Cache(node.http, patience=PATIENCE)
     index = cache.compare_and_swap("headers", "", 0)
@@ -590,6 +610,7 @@ CASES = [
     a_cut_head_fails_each_kind_of_request_and_closes_its_response,
     usual_replies_need_no_parser_and_a_late_one_is_dropped,
     fill_once_stores_through_an_override_of_set,
+    threads_share_a_value_that_deletions_keep_from_being_stored,
     a_fork_may_happen_while_a_thread_reads_headers,
     many_long_polls_keep_their_connections,
     asyncio_has_the_same_calls,

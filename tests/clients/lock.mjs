@@ -93,6 +93,19 @@ test("an outdated read does not hide an outage", async (context) => {
   await assert.rejects(new Lock(front.cache, "behind").acquire({ timeout: 0.2 }), { status: 503 });
 });
 
+test("an aborted waiter gives up its place", async (context) => {
+  const [front, giveUp] = [await proxy(context), new AbortController()];
+  const hasLeft = () => front.requests.some(({ headers }) => headers.prefer?.endsWith("; last"));
+  await new Lock(cache, "left", { ttl }).hold(async () => {
+    const waiter = new Lock(front.cache, "left", { ttl }).acquire({ signal: giveUp.signal });
+    await until(() => front.requests.length > 1);
+    assert.ok(!hasLeft());
+    giveUp.abort();
+    await assert.rejects(waiter, { name: "AbortError" });
+    await until(hasLeft);
+  });
+});
+
 test("no renewal passes maxHold", async () => {
   const lock = new Lock(cache, "limited", { ttl, maxHold: 1000 });
   await assert.rejects(lock.hold(async () => {

@@ -374,6 +374,23 @@ def a_cancelled_task_leaves_no_lock_behind(node):
             same([next(events).type for _ in range(2)], ["put", "delete"])
 
 
+def a_cancelled_task_gives_up_its_place(node):
+    def has_sent(preference):
+        return any(each.headers.get("Prefer", "").endswith(preference) for each in front.requests)
+
+    async def cancel():
+        lock = AsyncLock(patient(front.url, kind=AsyncCache), "left")
+        task = asyncio.ensure_future(lock.acquire())
+        same(await asyncio.to_thread(eventually, lambda: len(front.requests) > 1), True)
+        same(has_sent("; last"), False)
+        task.cancel()
+        await asyncio.wait([task])
+
+    with Front(node) as front, Lock(patient(node.http), "left"):
+        asyncio.run(cancel())
+        same(eventually(lambda: has_sent("; last")), True)
+
+
 def a_former_holder_of_a_shared_lock_never_acts_for_its_successor(node):
     cache = patient(node.http)
     with ThreadPoolExecutor(1) as a, ThreadPoolExecutor(1) as b:
@@ -576,7 +593,7 @@ CASES = [a_block_renews_its_lock_and_a_bare_acquire_does_not,
          a_lock_waits_in_no_queue, a_holder_registers_its_address_and_writes_with_a_ttl,
          a_block_holds_up_no_exit_and_a_child_renews_nothing, tasks_share_a_lock_and_a_rate_limit,
          the_manual_elects_a_leader_and_registers_a_service, the_readme_writes_under_a_lock,
-         a_cancelled_task_leaves_no_lock_behind,
+         a_cancelled_task_leaves_no_lock_behind, a_cancelled_task_gives_up_its_place,
          a_former_holder_of_a_shared_lock_never_acts_for_its_successor,
          the_helpers_of_a_stalled_block_never_act_for_its_successor,
          a_lock_that_another_task_acquires_stays_usable_after_a_loss,

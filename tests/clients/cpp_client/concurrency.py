@@ -23,6 +23,8 @@ def main(server: str, program: str) -> None:
         # With its parent's name, the child would use up the parent's next Idempotency-Key.
         answers("fork :n", "ok 0 402")
         answers("fork :n", "ok 0 404")
+        kind, count = driver.ask("herd :busy").split()
+        expect(kind == "ok" and int(count) <= 10, f"20 threads make {count} computations")
         index = driver.ask("cas :watched :value 0").split()[1]
         answers(f"stop :watched {index}", "ok :value")
         answers("incr :n 1 -", "ok 405")

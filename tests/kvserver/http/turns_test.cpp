@@ -109,6 +109,11 @@ TEST_CASE("a waiter that has left holds up nobody", "[http][turns]") {
     CHECK(f.look("turn=" + ticket + "; last", "?index=41&wait=0").status == 200);
     f.release();
   }
+  SECTION("if it was cancelled just as its turn came") {
+    f.release();
+    CHECK(is_turn(f.poll(ticket).receive()));
+    f.look("turn=" + ticket + "; last");
+  }
   SECTION("if it does not come back") {
     f.release();
     CHECK(f.is_waiting(second));
@@ -124,6 +129,15 @@ TEST_CASE("a waiter that has left holds up nobody", "[http][turns]") {
   CHECK(is_turn(second.receive()));
   f.end_grace();
   CHECK(f.places() == 0);
+}
+
+TEST_CASE("a waiter whose time is up may take a free lock out of turn", "[http][turns]") {
+  Contended f;
+  f.arrive();
+  const std::string ticket = f.arrive();
+  f.release();
+  CHECK_FALSE(is_turn(f.look("turn=" + ticket, "?index=41&wait=1ms")));
+  CHECK(is_turn(f.look("turn=" + ticket + "; last", "?index=41&wait=1ms")));
 }
 
 TEST_CASE("a long poll without a turn still wakes at each release", "[http][turns]") {
