@@ -1,7 +1,7 @@
 # What earlier releases stored and offered, against today's library and server.
 find_program(python python3 REQUIRED)
 # The releases that have stored data of the library.
-set(releases aa8bf2e c412ef1 b8cf9d4 9ee54bd 8814f5e c03c8b7 8d9fa19 c28e5aa 8b19e20)
+set(releases aa8bf2e c412ef1 b8cf9d4 9ee54bd 8814f5e c03c8b7 8d9fa19 c28e5aa 8b19e20 4bc36b4)
 # ports_RELEASE names the first release whose stored clusters have the same ports.
 foreach(release ${releases})
   set(ports_${release} ${release})
@@ -16,6 +16,7 @@ set(ports_78ad507 8814f5e)
 set(ports_19022d5 c03c8b7)
 set(ports_8b19e20 8814f5e)
 set(ports_5a9398a c03c8b7)
+set(ports_4bc36b4 c03c8b7)
 
 # compat_program(NAME SOURCE LIBRARY...) makes a program of a user of the library. Those that include
 # <libraft/raft.hpp> share it precompiled; in the others it would hide a missing include.
@@ -53,6 +54,8 @@ raft_test(compat_core_test USES libraft::core SOURCES core_test.cpp)
 
 compat_program(library_user library_user.cpp libraft::raft)
 compat_program(groups_user groups_user.cpp libraft::raft)
+compat_program(queue_user queue_user.cpp libraft::raft)
+target_include_directories(queue_user PRIVATE ${PROJECT_SOURCE_DIR})
 # A build for another processor runs only its quick tier, and must open these samples too.
 if(CMAKE_CROSSCOMPILING)
   set(samples_tier QUICK)
@@ -61,13 +64,19 @@ foreach(release ${releases})
   compat_test(library.${release} library.${ports_${release}}
     opens_library.py $<TARGET_FILE:library_user> ${release} library ${samples_tier})
 endforeach()
-foreach(release b8cf9d4 9ee54bd 8814f5e c03c8b7 8d9fa19 c28e5aa 8b19e20)
+foreach(release b8cf9d4 9ee54bd 8814f5e c03c8b7 8d9fa19 c28e5aa 8b19e20 4bc36b4)
   compat_test(groups.${release} library.${ports_${release}}
     opens_library.py $<TARGET_FILE:groups_user> ${release} groups ${samples_tier})
 endforeach()
-foreach(release 9ee54bd 8814f5e c03c8b7 8d9fa19 c28e5aa 8b19e20)
+foreach(release 9ee54bd 8814f5e c03c8b7 8d9fa19 c28e5aa 8b19e20 4bc36b4)
   compat_test(marks.${release} library.${ports_${release}}
     opens_library.py $<TARGET_FILE:groups_user> ${release} marks ${samples_tier})
+endforeach()
+foreach(release 4bc36b4)
+  compat_test(copies.${release} library.${ports_${release}}
+    opens_library.py $<TARGET_FILE:groups_user> ${release} copies ${samples_tier})
+  compat_test(queue.${release} library.${ports_${release}}
+    opens_library.py $<TARGET_FILE:queue_user> ${release} queue ${samples_tier})
 endforeach()
 
 compat_test(breaks own breaks.py QUICK)
@@ -80,8 +89,8 @@ endif()
 
 # A sanitizer's runtime does not go with a preloaded library.
 if(NOT LIBRAFT_SANITIZE)
-  # make_fixtures.py compiles its own copy. This one only keeps the source building.
   add_library(date_shim MODULE EXCLUDE_FROM_ALL date_shim.cpp)
+  target_link_libraries(date_shim PRIVATE ${CMAKE_DL_LIBS})
   add_library(fault_shim MODULE EXCLUDE_FROM_ALL fault_shim.cpp)
   target_link_libraries(fault_shim PRIVATE ${CMAKE_DL_LIBS})
   add_dependencies(compat_programs date_shim fault_shim)
@@ -98,12 +107,17 @@ set(server $<TARGET_FILE:kvserver>)
 foreach(release ${releases} c80228f 42ea69a 9a52b7e 9ecf749 78ad507 19022d5 5a9398a)
   compat_test(opens.${release} stored.${ports_${release}} opens.py QUICK ${server} ${release})
 endforeach()
+if(TARGET date_shim)
+  compat_test(same_boot.4bc36b4 stored.${ports_4bc36b4}
+    same_boot.py ${server} $<TARGET_FILE:date_shim> 4bc36b4)
+endif()
+compat_test(peer_names.4bc36b4 stored.${ports_4bc36b4} peer_names.py ${server} 4bc36b4)
 # One check starts a stored node.
 compat_test(surface stored.b8cf9d4 surface.py ${server})
 compat_test(kvctl own kvctl_surface.py ${server} $<TARGET_FILE:kvctl>)
 
 set(clients ${PROJECT_SOURCE_DIR}/kvserver/clients)
-foreach(release c03c8b7 8d9fa19)
+foreach(release c03c8b7 8d9fa19 4bc36b4)
   compat_test(adapters.${release} own adapters.py ${server} ${clients} ${release})
 endforeach()
 

@@ -2,8 +2,8 @@
 """adapters.py KVSERVER CLIENTS RELEASE [freeze]: do the adapters keep the form of what they store?
 
 The golden samples in fixtures/RELEASE/adapters are the keys and values that the release's backend
-for Django and its store for Keyv have written. The adapters in the folder CLIENTS must read them.
-They must also write the same, since programs of both releases may share a cluster.
+for Django, its store for Keyv, or its locks and rate limits have written. Those in the folder
+CLIENTS must read them, and write the same, since programs of both releases may share a cluster.
 With `freeze`, CLIENTS are those of the release, and write the samples that are missing.
 """
 import base64
@@ -20,7 +20,9 @@ from rig.node import path_of
 from rig.process import scratch
 
 PROGRAMS = {"django": f"PYTHONPATH=site {PYTHON} -W ignore django_user.py",
-            "keyv": "node keyv_user.mjs"}
+            "keyv": "node keyv_user.mjs",
+            "python_recipes": f"PYTHONPATH=site {PYTHON} python_recipes_user.py",
+            "javascript_recipes": "node javascript_recipes_user.mjs"}
 
 
 def stored(node):
@@ -72,7 +74,9 @@ def main(top, binary, clients, release, *freeze):
     folder = shutil.copytree(FIXTURES.with_name("adapter_programs") / release, top / "user")
     shutil.copytree(clients, folder / "package")
     run_lines(folder, [PIP_INSTALL, *NPM_INSTALL])
-    for name, program in PROGRAMS.items():
+    for source in sorted(folder.glob("*_user.*")):
+        name = source.stem.removesuffix("_user")
+        program = PROGRAMS[name]
         file = FIXTURES / release / "adapters" / f"{name}.json"
         if freeze and not file.exists():
             file.parent.mkdir(parents=True, exist_ok=True)

@@ -9,6 +9,10 @@
 // has acknowledged it and then erased its replica. All nodes have erased group 2.
 //
 // write-marks and check-marks do the same with four other groups, which write_marks() describes.
+// write-copies and check-copies do it with two groups in a directory that was copied.
+#include <fcntl.h>
+#include <sys/stat.h>
+
 #include <array>
 #include <boost/asio/executor_work_guard.hpp>
 #include <boost/asio/io_context.hpp>
@@ -35,6 +39,8 @@ constexpr raft::GroupId disputed{4};
 constexpr raft::GroupId outvoted{5};
 constexpr raft::GroupId lost{6};
 constexpr raft::GroupId fresh{7};
+constexpr raft::GroupId caught_up{8};
+constexpr raft::GroupId behind{9};
 constexpr auto election_timeout = 300ms;
 
 void expect(bool holds, const std::string& what) {
@@ -72,6 +78,9 @@ struct Place {
   std::string address(std::uint64_t node) const {
     return "127.0.0.1:" + std::to_string(port + node);
   }
+  std::filesystem::path data(std::uint64_t node) const {
+    return folder + "/node-" + std::to_string(node);
+  }
 
   std::string folder;
   std::uint64_t port = 0;
@@ -82,7 +91,7 @@ class Process {
   Process(const Place& place, std::uint64_t id) {
     raft::NodeOptions options;
     options.id = {id};
-    options.data_dir = place.folder + "/node-" + std::to_string(id);
+    options.data_dir = place.data(id);
     options.listen = place.address(id);
     node = raft::Node::open(context_, options).value();
     thread_ = std::jthread([this, work = asio::make_work_guard(context_)] { context_.run(); });
@@ -149,7 +158,7 @@ class Process {
 
  private:
   asio::io_context context_{1};
-  std::array<Journal, 8> journals_;
+  std::array<Journal, 10> journals_;
   std::jthread thread_;
 };
 
@@ -345,15 +354,68 @@ void check_marks(const Place& place) {
   check_split(all);
 }
 
+// Node 1 runs on a copy, in which only one of the two groups has caught up.
+void write_copies(const Place& place) {
+  {
+    std::array<Process, 3> all{{{place, 1}, {place, 2}, {place, 3}}};
+    for (const raft::GroupId id : {caught_up, behind}) {
+      for (Process& process : all) process.start(id, of_all(place)).value();
+      all[0].propose(id, "first");
+      for (Process& process : all) process.expect_journal(id, "first@2;");
+    }
+  }
+  const std::filesystem::path original = place.folder + "/original";
+  std::filesystem::rename(place.data(1), original);
+  std::filesystem::copy(original, place.data(1), std::filesystem::copy_options::recursive);
+  std::array<Process, 3> all{{{place, 1}, {place, 2}, {place, 3}}};
+  for (Process& process : all) process.start(caught_up).value();
+  wait_until("a group has caught up",
+             [&] { return std::filesystem::file_size(place.data(1) / "copied") != 0; });
+}
+
+bool has_birth_time(const std::filesystem::path& path) {
+  struct statx facts {};
+  return ::statx(AT_FDCWD, path.c_str(), 0, STATX_BTIME, &facts) == 0 &&
+         (facts.stx_mask & STATX_BTIME) != 0;
+}
+
+/// The node runs alone, so that it cannot catch up.
+void expect_copy(const Place& place, std::uint64_t node, raft::GroupId id, bool wanted) {
+  Process process(place, node);
+  raft::Group& group = *process.start(id).value();
+  // Only on the group's executor is the status never out of date.
+  const auto is_copied = [&] { return group.status().is_copied; };
+  const bool found = group.async_read(raft::ReadLevel::stale, 120s, is_copied, use_future).get();
+  expect(found == wanted, place.address(node) + " takes group " + to_string(id) + " for " +
+                              (found ? "a copy" : "an original"));
+}
+
+void check_copies(const Place& place) {
+  // Unpacking has copied each directory. Node 1 must not notice that, or it would reset its mark.
+  expect(std::filesystem::remove(place.data(1) / "log/birth"), "no birth time is stored");
+  expect_copy(place, 1, caught_up, false);
+  expect_copy(place, 1, behind, true);
+  expect_copy(place, 2, caught_up, has_birth_time(place.data(2)));
+
+  std::array<Process, 3> all{{{place, 1}, {place, 2}, {place, 3}}};
+  for (const raft::GroupId id : {caught_up, behind}) {
+    for (Process& process : all) process.start(id).value();
+    for (Process& process : all) process.expect_journal(id, "first@2;");
+  }
+  for (const std::uint64_t node : {1U, 2U, 3U}) {
+    wait_until("a copy catches up",
+               [&] { return !std::filesystem::exists(place.data(node) / "copied"); });
+  }
+}
+
 }  // namespace
 
 int main(int argc, char** argv) try {
-  const std::map<std::string, void (*)(const Place&)> commands{{"write", write_cluster},
-                                                               {"check", check_cluster},
-                                                               {"write-marks", write_marks},
-                                                               {"check-marks", check_marks}};
+  const std::map<std::string, void (*)(const Place&)> commands{
+      {"write", write_cluster},     {"check", check_cluster},       {"write-marks", write_marks},
+      {"check-marks", check_marks}, {"write-copies", write_copies}, {"check-copies", check_copies}};
   expect(argc == 4 && commands.contains(argv[1]),
-         "usage: groups_user write|check|write-marks|check-marks FOLDER PORT");
+         "usage: groups_user write|check[-marks|-copies] FOLDER PORT");
   commands.at(argv[1])({argv[2], std::stoul(argv[3])});
 } catch (const std::exception& error) {
   std::cerr << error.what() << '\n';

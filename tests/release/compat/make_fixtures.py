@@ -1,5 +1,5 @@
 #!/usr/bin/env -S python3 -B
-"""make_fixtures.py KVSERVER [LIBRARY_USER GROUPS_USER] RELEASE: freezes what a release stores.
+"""make_fixtures.py KVSERVER [LIBRARY_USER GROUPS_USER QUEUE_USER] RELEASE: freezes stored data.
 
 The programs are built with the release. Fixtures that exist in fixtures/RELEASE are left alone.
 With KVSERVER alone, only the compacted clusters are made, which is enough without a new format.
@@ -24,6 +24,11 @@ From 8b19e20 on, stored data has a date, and ages. All shapes above have one in 
 that their sessions never expire. There is one more node for each store:
 
 dated      was killed long ago, when its keys still had a day to live
+
+From 4bc36b4 on, `plain` and `compacted` have claims and small locks, and `dated` has a session from
+before an outage. There is one more node for each store:
+
+packed     has small keys in several segments, and the ghost of an evicted key
 """
 import base64
 import concurrent.futures
@@ -67,17 +72,24 @@ RIGHTS = [
 ]
 HOURS = 90 * 8760  # A ttl that no test outlasts, also if the log's clock follows the date.
 MAX_DATA = 48 << 10
-KEY_OVERHEAD = 128  # A key with a ttl counts this and its own length twice.
+KEY_OVERHEAD = 128  # A key with a ttl counts its length twice, and this too unless it is packed.
 COST = 1024  # Of each evictable key, against MAX_DATA.
 # A release's stored clusters of kvserver take 80 ports from this one on.
 FIRST_PORTS = {"8814f5e": 24700, "c03c8b7": 24780, "8d9fa19": 24700, "c28e5aa": 24780,
                "c80228f": 24700, "42ea69a": 24780, "9a52b7e": 24700, "9ecf749": 24780,
-               "78ad507": 24700, "19022d5": 24780, "8b19e20": 24700, "5a9398a": 24780}
+               "78ad507": 24700, "19022d5": 24780, "8b19e20": 24700, "5a9398a": 24780,
+               "4bc36b4": 24780}
 FUTURE, PAST = datetime.date(2200, 1, 1), datetime.date(2025, 2, 1)
+DAY = 86400
 
 
 def start_programs_at(date):
     os.environ["DATE_SHIM_DAYS"] = str((date - datetime.date.today()).days)
+
+
+def booted(seconds_ago):
+    """The variables for a program whose host seems to have been up for so long."""
+    return {"DATE_SHIM_UPTIME": str(seconds_ago - int(time.clock_gettime(time.CLOCK_BOOTTIME)))}
 
 
 def text(data):
@@ -89,6 +101,8 @@ class Writer:
 
     def __init__(self, node):
         self.node, self.items, self.absent, self.sessions = node, {}, set(), []
+        self.effects = []  # Requests whose responses show what no read does.
+        self.packs = False  # Whether the cluster version packs the keys of put_evictable.
 
     def ask(self, method, target, body=None, headers=None):
         reply = self.node.ask(
@@ -200,6 +214,29 @@ class Writer:
         for name in (b"kept", b"lock"):
             self.items[p + name]["pin"] = True
 
+    def small_locks(self, p):
+        """A longer ttl ends the default pin of a small lock, and no other pin."""
+        for name, query in ((b"small-lock", ""), (b"firm-lock", "&pin=true"), (b"freed", "")):
+            self.put(p + name, b"held", "?ttl=1h&cas=0" + query)
+        self.items[p + b"small-lock"]["pin"] = True
+        self.ask("POST", path_of(p + b"freed") + "?op=touch&ttl=1h&pin=false")
+        self.put(p + b"no-lock", bytes(257), "?ttl=1h&cas=0")
+        for name, pin in ((b"small-lock", False), (b"firm-lock", True)):
+            path = path_of(p + name)
+            self.effects += [{"request": f"POST {path}?op=touch&ttl=2h", "status": 200},
+                             {"request": f"GET {path}", "status": 200, "pin": pin}]
+
+    def claims(self, p):
+        """One claim lasts, and each kind of deletion ends another."""
+        for name, status in ((b"claimed", 201), (b"ended", 412), (b"cancelled/key", 412)):
+            path = path_of(p + name)
+            reply = self.node.ask("GET", path + "?timeout=30s", None, {"Prefer": "claim"})
+            claim = int(reply.headers["X-KV-Claim"])
+            self.effects.append({"request": f"PUT {path}?cas=0&claim={claim}", "status": status})
+            self.gone(p + name)
+        self.delete(p + b"ended")
+        self.ask("DELETE", f"/v1/kv?prefix={p.decode()}cancelled/")
+
     def refusals(self):
         """Sessions whose answer was a refusal: the numbers of these outcomes have changed."""
         for method, query, status in (("DELETE", "&strict=true", 404), ("PUT", "&cas=0", 412)):
@@ -263,15 +300,17 @@ class Writer:
     def stored_bytes(self):
         return sum(
             (KEY_OVERHEAD + len(key)) * (1 + item["expires"]) + len(item["value"])
+            - KEY_OVERHEAD * item.get("packed", False)
             for key, item in self.items.items()
         )
 
-    def put_evictable(self, names):
+    def put_evictable(self, names, cost=COST):
         """Later keys expire earlier, so that the order of use differs from that of deadlines."""
         for name in names:
             key = b"order/" + name.encode()
-            value = bytes(COST - 2 * (KEY_OVERHEAD + len(key)))
+            value = bytes(cost - 2 * (KEY_OVERHEAD + len(key)) + KEY_OVERHEAD * self.packs)
             self.put(key, value, f"?ttl={HOURS - len(self.items)}h")
+            self.items[key]["packed"] = self.packs
 
     def put_permanent(self, key, cost):
         self.put(key, bytes(cost - KEY_OVERHEAD - len(key)))
@@ -318,6 +357,7 @@ class Writer:
             "keys": keys,
             "absent": [text(key) for key in sorted(self.absent)],
             "sessions": self.sessions,
+            "effects": self.effects,
         }
 
 
@@ -358,6 +398,7 @@ def make(binary, release, store, shape, port, backup_port, out):
         nodes = nodes_at(binary, folder, port, 3)
         one, writer = nodes[0], Writer(nodes[0])
         flags += ["--snapshot-log-bytes=64KiB"] * compacted
+        flags += ["--stop-budget=0"] * (VERSIONS[release] >= 6)
         wait_ready([one.start("--bootstrap", *flags, *["--priority=2"] * is_versioned)])
         wait_voters([one, nodes[1].start(f"--join={one.http}", *flags)])
         writer.every_kind(b"early/", is_cache)
@@ -365,6 +406,8 @@ def make(binary, release, store, shape, port, backup_port, out):
             writer.fingerprints()
         if VERSIONS[release] >= 5:
             writer.pins(b"early/")
+        if VERSIONS[release] >= 6:
+            writer.small_locks(b"early/"), writer.claims(b"early/")
         # More than a memtable: the log gets table files.
         for _ in range(0 if compacted else 18):
             writer.put(b"mebibyte", bytes(2**20))
@@ -374,6 +417,8 @@ def make(binary, release, store, shape, port, backup_port, out):
                 break
         wait_voters([*nodes[:2], nodes[2].start(f"--join={one.http}", *flags)])
         writer.every_kind(b"late/", is_cache)
+        if VERSIONS[release] >= 6:
+            writer.small_locks(b"late/"), writer.claims(b"late/")
         if is_versioned:
             writer.compare()
         writer.delete(b"early/text"), writer.put(b"early/changed", b"4")
@@ -462,6 +507,7 @@ def make_cache(binary, release, store, port, out):
             node.stop()
             wait_ready([node.start(*flags)])
             wait_for([node], lambda: node.status()["cluster_version"] == version, "a raise", 20)
+            writer.packs = version >= 6
             write_sessions("client:2", "c07e4b")
             writer.pins(b"pins/")
 
@@ -480,6 +526,43 @@ def make_cache(binary, release, store, port, out):
                backup=f"{name}.backup", backup_port=port + 2, flags=[limit], token_file="tokens",
                rights=[dict(zip(("token", "request", "status"), row)) for row in RIGHTS],
                eviction={"prefix": "order/", "cost_of_each": COST, "order": order})
+
+
+def make_packed(binary, release, store, port, out, backup_port):
+    name, limit, cost = f"{store}-packed", f"--max-data={MAX_DATA}B", COST // 4
+    with scratch() as folder:
+        node = Node(binary, folder, 1, port)
+        writer = Writer(node)
+        writer.packs = True
+        wait_ready([node.start("--bootstrap", f"--store={store}", limit)])
+        wait_for([node], lambda: node.status()["bytes_max"] == MAX_DATA, "the limit is logged", 20)
+        names = [str(37 * number % 100) for number in range(100)]  # They are not used in order.
+        writer.put_evictable(names, cost)
+        # Segments become thin, and join their neighbours.
+        kept = names[::5]
+        for each in names:
+            if each not in kept:
+                writer.delete(b"order/" + each.encode())
+        writer.absent.clear()
+        ghost, *order = ["order/" + each for each in kept]
+        writer.put_permanent(b"room", 2 * cost)
+        writer.put_permanent(b"ballast", MAX_DATA + cost // 2 - writer.stored_bytes())
+        writer.gone(ghost.encode())
+        wait_for([node], lambda: node.status()["keys"] == len(writer.items), "an eviction", 20)
+        writer.delete(b"room")
+        for key in order:  # Reading them by name would change the order.
+            del writer.items[key.encode()]
+        facts = {"backup": f"{name}.backup", "backup_port": backup_port} if backup_port else {}
+        if backup_port:
+            (out / facts["backup"]).write_bytes(writer.ask("GET", "/v1/snapshot").body)
+        status = node.status()
+        code = node.stop()
+        expect(code == 0, f"exit code {code}")
+        # A key that returns after its eviction counts as used, so it outlasts a newer key.
+        added = {key: cost - KEY_OVERHEAD - 2 * len(key) for key in (ghost, "order/new")}
+        freeze([node], writer, status, out / name, release, "SIGTERM", store=store, flags=[limit],
+               eviction={"prefix": "order/", "cost_of_each": cost, "added": added,
+                         "order": [*order, "order/new", ghost]}, **facts)
 
 
 def make_disputed(binary, release, port, out):
@@ -567,15 +650,23 @@ def make_dated(binary, release, store, port, out):
     with scratch() as folder:
         node = Node(binary, folder, 1, port)
         writer = Writer(node)
+        flags, facts = ["--bootstrap", f"--store={store}"], {}
+        if VERSIONS[release] >= 6:
+            # The session outlasts two days without a leader.
+            start_programs_at(PAST - datetime.timedelta(2))
+            wait_ready([node.start(*flags, **booted(DAY))])
+            writer.note(b"sum", b"1", writer.remembered("paused", "POST", b"sum", query="op=incr"))
+            node.stop(kill=True)
+            facts = {"uptime": 3 * DAY, "seconds_left": {"login": DAY, "code": DAY}}
         start_programs_at(PAST)
-        wait_ready([node.start("--bootstrap", f"--store={store}")])
+        wait_ready([node.start(*flags, **booted(3 * DAY))])
         start_programs_at(FUTURE)
         writer.put(b"permanent", b"stays"), writer.put(b"lasting", b"stays", f"?ttl={HOURS}h")
         for key, query in ((b"login", "?ttl=24h"), (b"code", "?ttl=24h&pin=true")):
             writer.put(key, b"expires", query), writer.gone(key)
         (out / f"{name}.backup").write_bytes(writer.ask("GET", "/v1/snapshot").body)
         freeze([node], writer, node.status(), out / name, release, store=store,
-               backup=f"{name}.backup", backup_port=port + 2)
+               backup=f"{name}.backup", backup_port=port + 2, **facts)
 
 
 def begin_to_join(node, member, contact, flags):
@@ -604,7 +695,7 @@ def make_for_each_store(binary, release, shape):
             make(binary, release, store, shape, port, first_port + 48 + 10 * at, out)
 
 
-def make_all(binary, library_user, groups_user, release):
+def make_all(binary, library_user, groups_user, queue_user, release):
     out, first_port = FIXTURES / release, FIRST_PORTS[release]
     for shape in ("plain", "compacted"):
         make_for_each_store(binary, release, shape)
@@ -618,14 +709,20 @@ def make_all(binary, library_user, groups_user, release):
             make_full(binary, release, store, first_port + 70 + 4 * at, out)
         if VERSIONS[release] >= 5 and not (out / f"{store}-dated.json").exists():
             make_dated(binary, release, store, first_port + 16 + 20 * at, out)
+        if VERSIONS[release] >= 6 and not (out / f"{store}-packed.json").exists():
+            backup_port = first_port + 68 if store == "memory" else None
+            make_packed(binary, release, store, first_port + 66 + 12 * at, out, backup_port)
     if VERSIONS[release] >= 3 and not (out / "mixed-disputed.json").exists():
         make_disputed(binary, release, first_port + 60, out)
     for name, version, command in (
         ("library", 0, [library_user, "write"]),
         ("groups", 2, [groups_user, "write"]),
         ("marks", 3, [groups_user, "write-marks"]),
+        ("copies", 6, [groups_user, "write-copies"]),
+        ("queue", 6, [queue_user, "write"]),
     ):
         if VERSIONS[release] >= version and not (out / f"{name}.tar.xz").exists():
+            start_programs_at(PAST if name == "queue" else FUTURE)
             with scratch() as folder:
                 subprocess.run([*command, folder, str(library_port(release))], check=True)
                 pack(folder, out / f"{name}.tar.xz")
@@ -645,6 +742,6 @@ def main(*arguments):
 
 
 if __name__ == "__main__":
-    if len(sys.argv) not in (3, 5):
+    if len(sys.argv) not in (3, 6):
         sys.exit(__doc__)
     main(*sys.argv[1:])

@@ -4,8 +4,8 @@
 Each fixture of the release is unpacked to a temporary folder and its nodes are started. Once the
 cluster version has risen, every node must show exactly the expected keys, values, ETags,
 versions and pins, remember the sessions, and take one more write. Tokens, an eviction order, a
-split, a refused write and the synced end of a log, where the fixture has them, must act as the
-writer expects.
+split, a refused write, claims, small locks and the synced end of a log, where the fixture has them,
+must act as the writer expects.
 Each backup is restored into the other store than it came from and checked likewise.
 The nodes' ports are part of the stored membership, so they are fixed; README.md lists them.
 
@@ -104,13 +104,19 @@ def check_session(node, once, has_fingerprint, is_refused):
         expect(status == 422, where + f"answers another request with {status}")
 
 
-def check_eviction(node, prefix, cost_of_each, order):
-    """Each permanent key of the same cost evicts the next key. Lists do not count as uses."""
+def check_eviction(node, prefix, cost_of_each, order, added=None):
+    """Each permanent key of the same cost evicts the next key. Lists do not count as uses.
+
+    `added` has the sizes of the values that are written first, for which there is room.
+    """
 
     def left():
         page = node.ask("GET", f"/v1/kv?keys=true&timeout=50s&prefix={prefix}").json()
         return {item["key"] for item in page["items"]}
 
+    for key, size in (added or {}).items():
+        status = node.ask("PUT", f"/v1/kv/{key}?ttl=1000h&timeout=50s", bytes(size)).status
+        expect(status == 201, f"{key} is written with {status}")
     expect(left() == set(order), f"the evictable keys are {sorted(left())}")
     for number, victim in enumerate(order):
         key, before = f"pushing/{number}", set(order[number:])
@@ -128,6 +134,13 @@ def check_refusal(node, key, value):
     for body, wanted in (("another request", 422), (value, 201)):
         status = node.ask("PUT", path_of(key) + "?timeout=50s", body, headers).status
         expect(status == wanted, f"the session of a refused write answers {status}, not {wanted}")
+
+
+def check_effect(node, request, status, pin=None):
+    method, target = request.split()
+    reply = node.ask(method, target + ("&" if "?" in target else "?") + "timeout=50s")
+    expect(reply.status == status, f"{request} is answered with {reply.status}, not {status}")
+    expect(pin in (None, "X-KV-Pin" in reply.headers), f"the pin in {request} is not {pin}")
 
 
 def check_lost_end(node, flags):
@@ -194,6 +207,11 @@ def check(nodes, expected):
                           is_overtaken(once, expected["sessions"]))
     for node in nodes:
         check_keys(node, expected)
+    # A list also hides an expired key that the index of deadlines has lost.
+    wait_for(nodes, lambda: all(node.status()["keys"] == len(expected["keys"]) for node in nodes),
+             "the expired keys are erased", 120)
+    for effect in expected.get("effects", []):
+        check_effect(nodes[0], **effect)
     if "refused" in expected:
         check_refusal(nodes[0], **expected["refused"])
     reply = nodes[-1].ask("PUT", "/v1/kv/one-more?timeout=50s", b"new")
