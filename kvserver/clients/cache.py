@@ -1184,8 +1184,8 @@ class Cache:
     def _fill_of(self, key: str) -> _Fill:
         """An override may give the same key another meaning for each caller."""
         fill = _Fill(threading.Lock())
-        calls = [getattr(call, "__func__", None) for call in (self.get, self.send, self.set)]
-        is_own = calls == [_OWN_GET, _OWN_SEND, _OWN_SET]
+        calls = (self.attempt, self.get, self.send, self.set)
+        is_own = [getattr(call, "__func__", None) for call in calls] == _OWN_CALLS
         return self._pool().fills.setdefault(key, fill) if is_own else fill
 
     def _fill(self, key: str, compute: Callable[[], Value], ttl: Ttl) -> bytes:
@@ -1378,6 +1378,7 @@ class Cache:
 
 
 _OWN_GET, _OWN_SEND, _OWN_SET = Cache.get, Cache.send, Cache.set
+_OWN_CALLS = [Cache.attempt, _OWN_GET, _OWN_SEND, _OWN_SET]
 
 
 class _Stream:

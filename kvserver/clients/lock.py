@@ -32,6 +32,7 @@ _RENEWAL_SHARE = 1 / 3
 _JITTER_SHARE = 0.02  # The date may gain so much on the boot's clock without a sleep.
 _FAILOVER_SECONDS = 4  # Even with a shorter timeout, `acquire` must get past a node that hangs.
 _POLL_SECONDS = 2
+_PLACE_SECONDS = 0.5  # How long a node keeps a waiter's place between two requests.
 _OVERDUE_MAX = 64
 
 
@@ -363,17 +364,20 @@ class _Waiter:
                 return None
             self.pause(self.has_news.wait, 0.1)
             self.has_news.clear()
+        notice = self.cache._begin_wait()  # Unlike the waiter, it outlasts a task's cancellation.
         try:
             return self.caller.run(self._compete)
         except _Abandoned:
+            if self.ticket and not notice.has_left:
+                with contextlib.suppress(_Abandoned, CacheError):
+                    notice.run(self._leave_line)
             raise self.cache._closed() from None
 
-    def leave_line(self) -> None:
+    def _leave_line(self) -> None:
         """The node may have just given the waiter its turn, and would keep the others waiting."""
-        if self.ticket:
-            with _under(patience=0), contextlib.suppress(CacheError):
-                self.cache.send("GET", "kv/" + self.lock.key, consistency="stale",
-                                prefer=self._turn() + "; last")
+        with _under(patience=0, deadline=time.monotonic() + _PLACE_SECONDS):
+            self.cache.send("GET", "kv/" + self.lock.key, consistency="stale",
+                            prefer=self._turn() + "; last")
 
     def _wake_first(self) -> None:
         with contextlib.suppress(IndexError, concurrent.futures.InvalidStateError):
@@ -680,10 +684,8 @@ class AsyncLock(_BaseLock):
                 lease = await _result_of(taking, waiter.caller)
                 is_in_block = caller.leases.get(self) in self._blocks
                 return self._grant(lease, waiter.user, *([] if is_in_block else [caller]))
-            except BaseException as error:
+            except BaseException:
                 taking.add_done_callback(_free_unwanted)
-                if isinstance(error, asyncio.CancelledError):
-                    taking.add_done_callback(lambda _: _in_own_thread(waiter.leave_line))
                 raise
 
     async def release(self) -> bool:

@@ -106,6 +106,21 @@ test("an aborted waiter gives up its place", async (context) => {
   });
 });
 
+test("aborted waiters take no connection from a holder", async (context) => {
+  const isNotice = ({ headers }) => headers.prefer?.endsWith("; last");
+  const front = await proxy(context, (request) => isNotice(request) && hang());
+  const giveUp = new AbortController();
+  context.mock.method(AbortSignal, "timeout", () => new AbortController().signal);
+  const lock = () => new Lock(front.cache, "crowd", { ttl });
+  const holder = lock();
+  await holder.acquire();
+  const waiters = times(20, () => assert.rejects(lock().acquire({ signal: giveUp.signal })));
+  await until(() => front.requests.filter(({ url }) => url.includes("wait=")).length >= 20);
+  giveUp.abort();
+  await Promise.all(waiters);
+  assert.equal(await holder.release(), true);
+});
+
 test("no renewal passes maxHold", async () => {
   const lock = new Lock(cache, "limited", { ttl, maxHold: 1000 });
   await assert.rejects(lock.hold(async () => {
