@@ -42,7 +42,6 @@ EXCUSED = {
     "* */reserve": "it holds no data, and each start makes it anew",
     "* */.inodes": "without it, a start merely syncs all files again",
     "* */log/*birth": "without it, the directory merely counts as no copy",
-    "removal */copied": "if it returns, the node merely catches up again",
     "* */kv.required": "each start makes it anew",
     "removal *.part": "it holds what was replaced, and the next restore removes it",
 }

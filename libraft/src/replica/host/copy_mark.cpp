@@ -90,12 +90,14 @@ void CopyMark::tick() {
               });
 }
 
-/// Returns whether the file is still there. Nothing is synced, and an error is only tried again: a
-/// lost update makes a group catch up once more.
+/// Returns whether the file is still there. An error is only tried again, and lines are not synced:
+/// a lost update makes a group catch up once more.
 Result<bool> CopyMark::update_file(const std::vector<GroupId>& caught_up, bool is_last) {
   if (is_last) {
-    const Result<void> removed = directory_.remove(file_name);
-    return removed ? Result<bool>(false) : removed.error();
+    if (const Result<void> removed = directory_.remove(file_name); !removed) return removed.error();
+    // Otherwise the mark could return with a power cut, when an election may lack a voter.
+    static_cast<void>(directory_.sync_folder());
+    return false;
   }
   Result<bool> is_there = is_on_disk();
   if (!is_there || !*is_there || caught_up.empty()) return is_there;
