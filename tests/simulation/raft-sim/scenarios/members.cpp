@@ -129,7 +129,12 @@ void transfers(Stage& stage) {
   const NodeId target = stage.chance(50) ? stage.follower() : NodeId{};
   std::vector<Counters> before;
   for (const NodeId id : stage.world.ids()) before.push_back(stage.status(id).counters);
-  const Stage::Outcome outcome = stage.transfer(stage.anyone(), target);
+  Stage::Outcome outcome = stage.transfer(stage.anyone(), target);
+  if (!outcome.result && outcome.result.code() == Errc::conflict) {
+    // A transfer goes by the target's last three operations, which may date from an earlier fault.
+    for (int write = 0; write < 3; ++write) stage.write(stage.anyone());
+    outcome = stage.transfer(stage.anyone(), target);
+  }
   if (!stage.succeeds(outcome, "a transfer") || !stage.settles()) return;
   if (!is_led_anew(stage, term, "a transfer")) return;
   const NodeId leader = stage.leader();
