@@ -71,7 +71,8 @@ def start_and_stop(*flags: str) -> Run:
     def run(folder: Path, variables: dict[str, str]) -> Outcome:
         node = Node(KVSERVER, folder, 1, PORT, flags).start(must_run=False, **variables)
         wait_for([], lambda: node.process.poll() is not None
-                 or node.ask("GET", "/readyz").status == 200, "the node starts or exits", PATIENCE)
+                 or node.ask("GET", "/readyz").status == 200
+                 and not (node.data / "copied").exists(), "the node starts or exits", PATIENCE)
         return node.stop(), node.logged()
     return run
 
@@ -85,6 +86,7 @@ class Row:
     barriers: Sequence[str] = ()  # The calls that rely on all changes before them.
     excused: dict[str, str] = field(default_factory=dict)
     optional: Sequence[str] = ()  # The syncs that a file system may lack (ENOTSUP).
+    is_copy: bool = False  # Whether the node can tell that its prepared files were copied.
 
 
 def snapshot_rows() -> Iterator[Row]:
@@ -180,7 +182,7 @@ def server_rows() -> Iterator[Row]:
     yield Row("kvserver.bootstrap", bootstrap)
     yield Row("kvserver.start-on-copy", start_and_stop(), [bootstrap],
               ["name node-1", "name node-1/*", "name node-1/kv/*", "content node-1/kv/*.sst",
-               "content node-1/*/IDENTITY"])
+               "content node-1/*/IDENTITY"], is_copy=True)
     yield Row("kvserver.recover",
               command(KVSERVER, "recover", "--data=node-1", "--keep=1", "--yes"), [bootstrap])
     yield Row("kvserver.replace", steps("move-node-files"), [files],
@@ -205,10 +207,17 @@ def backup_rows(folder: Path) -> Iterator[Row]:
     yield Row("raftctl.backup", command(RAFTCTL, "backup", data, "in/backup"), target)
 
 
+def ends_mark_of_copy(failed: Call, calls: list[Call]) -> bool:
+    """This sync's failure is ignored too: if the mark returns, the node merely catches up again."""
+    removal = Call("own", "remove", f"{failed.path}/copied", "")
+    return failed.verb == "sync" and removal in calls[:calls.index(failed)]
+
+
 def attempt(row: Row, prepared: Path, **variables: str) -> Call | None:
     """Runs the row on a copy of its files, and checks the rules. Returns the call that failed."""
     folder, trace = prepared.with_suffix(".copy"), prepared.with_suffix(".trace")
-    shutil.copytree(prepared, folder, symlinks=True, ignore=shutil.ignore_patterns("reserve"))
+    left_out = ["reserve"] if row.is_copy else ["reserve", "birth"]
+    shutil.copytree(prepared, folder, symlinks=True, ignore=shutil.ignore_patterns(*left_out))
     trace.write_text("")
     code, output = row.run(folder, {"LD_PRELOAD": SHIM, "TRACE": str(trace), **variables})
     calls = read_trace(trace, folder)
@@ -216,7 +225,8 @@ def attempt(row: Row, prepared: Path, **variables: str) -> Call | None:
 
     failed = next((call for call in calls if call.who == "failed"), None)
     is_lacking = variables["FAIL_WITH"] == str(errno.ENOTSUP)
-    is_ignored = failed is not None and (is_lacking or matches(failed, IGNORED))
+    is_ignored = failed is not None and (is_lacking or matches(failed, IGNORED)
+                                         or ends_mark_of_copy(failed, calls))
     faults = []
     if failed is None or is_ignored:
         if code != 0:
