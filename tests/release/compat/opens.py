@@ -240,9 +240,9 @@ def run(binary, top, expected, is_backup):
         flags = ["--bootstrap", f"--restore={source}", f"--store={other}"]
     else:
         unpack(expected["release"], name.removesuffix(".tar.xz"), folder)
-        nodes, flags = [
-            Node(binary, folder, n["id"], n["http_port"]) for n in expected["nodes"]
-        ], []
+        nodes = [Node(binary, folder, n["id"], n["http_port"]) for n in expected["nodes"]]
+        # A node that has begun to join must wait for its cluster as long as the check does.
+        flags = [f"--join-timeout={SECONDS_MAX}s"]
     # Earlier releases took a small size without a unit.
     flags += [re.sub(r"^--max-data=\d+$", r"\g<0>B", flag) for flag in expected.get("flags", [])]
     if "token_file" in expected:
