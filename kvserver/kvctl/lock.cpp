@@ -189,6 +189,7 @@ Exit exit_like(int status) {
   // Shells and service managers tell these signals from an exit code.
   const int number = WTERMSIG(status);
   if (number == SIGINT || number == SIGTERM || number == SIGHUP) end_by_signal(number);
+  // NOLINTNEXTLINE(clang-analyzer-optin.core.EnumCastOutOfRange): a program may have any code.
   return static_cast<Exit>(128 + number);
 }
 

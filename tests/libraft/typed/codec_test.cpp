@@ -125,6 +125,7 @@ TEST_CASE("a command needs the oldest version that has all its values", "[typed]
   CHECK(version_of(Put{"", 0, {.stock = 0}}) == 2U);
   CHECK(version_of(Put{"", 0, {.colour = Colour::blue}}) == 2U);
   CHECK(version_of(Clear{}) == 2U);
+  // NOLINTNEXTLINE(clang-analyzer-optin.core.EnumCastOutOfRange): that is the mistake.
   CHECK_THROWS_WITH(version_of(Put{"", 0, {.colour = Colour{5}}}), Catch::Contains("enum value 5"));
 }
 
