@@ -142,7 +142,9 @@ def test_a_late_disk_ends_a_node_that_runs_on_an_old_copy(node: Node) -> None:
 def test_files_that_are_copied_into_the_directory_end_the_node(node: Node) -> None:
     for store in ("--store=memory", "--store=rocksdb"):
         disk = fill_disk(node, store)
-        serve(node, store)
+        serve(node, store, "--max-data=1GiB")
+        # A node that writes before it sees the copy damages it, and a new leader writes its limit.
+        wait_for([node], lambda: node.status()["bytes_max"] != 0, "the limit is set", PATIENCE)
         node.ask("PUT", "/v1/kv/name", "bob")
         node.process.send_signal(signal.SIGSTOP)
         shutil.copytree(disk, node.data, dirs_exist_ok=True)
