@@ -108,8 +108,9 @@ TEST_CASE("RocksDB returns the space of dead values among other writes", "[syste
     REQUIRE(reply.status / 100 == 2);
     for (const char* other : {"a", "b"}) REQUIRE(client.put(key(i) + other, "x").status == 201);
   }
+  // 2.5 MB are live. After a rewrite during a pause above, up to 4 MiB may stay beside them.
   wait_for(
-      "the files have shrunk", [&] { return stored() < 4'000'000; }, 2 * patience());
+      "the files have shrunk", [&] { return stored() < 7'000'000; }, 2 * patience());
   CHECK(client.get(key(0)).body == value);
 }
 
