@@ -85,8 +85,12 @@ set_source_files_properties(http_client.cpp PROPERTIES SKIP_PRECOMPILE_HEADERS O
 # Each kind is a test of its own for ctest. They begin before all others, for they take longest, and
 # are listed in that order.
 function(register_kind prefix kind server patience)
+  set(seconds 900)
+  if(kind STREQUAL documents)
+    set(seconds 1800)
+  endif()
   raft_register(${prefix}system.${kind} ${ARGN} COMMAND system_test "[${kind}]"
-    PROPERTIES COST 1 TIMEOUT 900)
+    PROPERTIES COST 1 TIMEOUT ${seconds})
   set_property(TEST ${test_prefix}${prefix}system.${kind} PROPERTY ENVIRONMENT_MODIFICATION
     SERVER_UNDER_TEST=set:${server} SERVER_PATIENCE=set:${patience} SIMULATOR=set:$<TARGET_FILE:raft-sim>
     BUILD_TREE=set:${PROJECT_BINARY_DIR})

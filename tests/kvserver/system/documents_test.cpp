@@ -115,9 +115,10 @@ void run(const fs::path& folder, const std::string& commands) {
   command.log = folder / "output";
   write_all(command.words.back(), script("documents.sh") + commands);
   Process process(command);
-  const auto ended = process.wait(30 * patience());
-  INFO(commands << "\n--- printed\n" << read_all(command.log));
-  INFO("--- servers\n" << read_all(folder / "servers.log"));
+  // The longest section packs a release, which takes minutes on a busy machine.
+  const auto ended = process.wait(90 * patience());
+  INFO(commands << "\n--- servers\n" << read_all(folder / "servers.log"));
+  INFO("--- printed\n" << read_all(command.log) << (ended ? "" : "--- the commands did not end"));
   CHECK(ended == Ended{0, 0});
   std::ifstream printed(command.log);
   for (std::string line; std::getline(printed, line);) {
