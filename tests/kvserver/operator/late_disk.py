@@ -143,7 +143,7 @@ def test_files_that_are_copied_into_the_directory_end_the_node(node: Node) -> No
     for store in ("--store=memory", "--store=rocksdb"):
         disk = fill_disk(node, store)
         serve(node, store, "--max-data=1GiB")
-        # A node that writes before it sees the copy damages it, and a new leader writes its limit.
+        # A new leader soon writes that limit to its log. After the copy, this would damage the log.
         wait_for([node], lambda: node.status()["bytes_max"] != 0, "the limit is set", PATIENCE)
         node.ask("PUT", "/v1/kv/name", "bob")
         node.process.send_signal(signal.SIGSTOP)
